@@ -11,6 +11,7 @@ import { isLiveCopy } from '../../storage/directory/copied-directory.ts'
 import { requireIdentity } from '../../storage/directory/data-folder.ts'
 import { checkEngine } from '../../storage/directory/engine-check.ts'
 import { findEngine, findRemains } from '../../storage/directory/engine-kind.ts'
+import { findBrokenObjects } from '../bucket-check.ts'
 import { InputError } from '../failure.ts'
 import { printLines } from '../output/output.ts'
 import { ReadProgress } from '../output/read-progress.ts'
@@ -54,12 +55,19 @@ async function* lines(disk: Disk, dir: string, ownCommand: string): AsyncGenerat
     yield `${kind}: ${file} at ${position}: ${reason}`
     counts[kind]++
   }
+  let broken = 0
+  for await (const line of isEngine ? [] : findBrokenObjects(disk, new NodeClock(), dir)) {
+    yield `missing: ${line}`
+    broken++
+  }
   const { damage, missing } = counts
   const isCopy = !isEngine && (await isLiveCopy(disk, dir, await requireIdentity(disk, dir)))
   if (missing > 0)
     yield `${partitionsText(missing)} in ${dir} ${missing === 1 ? 'is' : 'are'} missing records`
   if (damage > 0) yield `${damage} damaged ${damage === 1 ? 'place' : 'places'} in ${dir}`
-  if (damage + missing === 0) yield `no damage in ${dir}`
+  if (broken > 0)
+    yield `${broken} ${broken === 1 ? 'object' : 'objects'} in ${dir} cannot be read: put each again, or delete it`
+  if (damage + missing + broken === 0) yield `no damage in ${dir}`
   else process.exitCode = 1
   const tiered = isEngine ? [] : await tieredTopicsIn(new NodeDisk(), [dir])
   if (tiered.length > 0)

@@ -5,6 +5,7 @@
  */
 
 import { expect, test } from 'vitest'
+import { PortClient } from '../../../test/support/port-client.ts'
 import { TierScene } from '../../../test/support/tier-scene.ts'
 import { createAcls } from '../../client/admin/acls.ts'
 import { describeConfigs } from '../../client/admin/configs.ts'
@@ -199,6 +200,18 @@ test('without a snapshot the manifests describe the topic, and a topic in the wa
     },
     1,
     { 'loggerhead.remote.snapshot.interval.ms': 0 },
+  ))
+
+test('the buckets of the object store are reported as lost', () =>
+  TierScene.play(
+    async scene => {
+      const address = { host: 'broker-1', port: 9000 }
+      const port = new PortClient(scene.cluster.simulation.network.host('127.0.0.1'), address)
+      await port.fetch('PUT /uploads', '', { ':authority': 'broker-1:9000' })
+      await loseAllDisks(scene)
+      expect((await restore(scene)).lost).toContain('the bucket uploads, with its objects')
+    },
+    { settings: { ...settings, 'loggerhead.s3.listeners': 'http://broker-1:9000' }, services: SERVICES },
   ))
 
 test('the user chooses between several lost clusters', () =>

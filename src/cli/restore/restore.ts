@@ -12,6 +12,7 @@
  * - The cluster and its store say how far an earlier run has come, so the next one goes on from there.
  * - A topic that exists without this setting is never changed, and neither is the source.
  */
+
 import { pause } from '../../base/clock.ts'
 import type { ObjectStore } from '../../base/objects/object-store.ts'
 import { forEachConcurrently, Semaphore } from '../../base/semaphore.ts'
@@ -20,6 +21,7 @@ import type { KafkaClient } from '../../client/kafka-client.ts'
 import { findOffsets, Place } from '../../client/offsets.ts'
 import { createTopics, settle } from '../../client/topics.ts'
 import { isTiered, MOUNT_SOURCE, RESTORE_SOURCE } from '../../cluster/metadata/tier-table.ts'
+import { objectStore } from '../../services/objects/definition.ts'
 import { Archive } from '../../storage/remote/archive.ts'
 import { SCHEMAS_TOPIC } from '../../storage/remote/cluster-snapshot.ts'
 import { topicPrefix } from '../../storage/remote/names.ts'
@@ -289,7 +291,12 @@ function lossesOf(snapshot: Snapshot | undefined, isWhole: boolean): string[] {
   if (!snapshot)
     return ['group offsets, schemas, users and topics without tiering, because no snapshot was found']
   const changes = `changes to group offsets, schemas and topics since ${timeText(snapshot.timeMs)}`
-  const internal = snapshot.internalTopics.flatMap(({ name }) => NOT_SAVED[name] ?? [])
+  const { prefix } = objectStore.blobLog
+  const internal = snapshot.internalTopics.flatMap(({ name }) =>
+    name.startsWith(prefix)
+      ? `the bucket ${name.slice(prefix.length)}, with its objects`
+      : (NOT_SAVED[name] ?? []),
+  )
   return isWhole
     ? [
         changes,

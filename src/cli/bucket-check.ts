@@ -1,0 +1,84 @@
+/**
+ * Finds the objects that lack chunks, in the buckets of a data folder whose broker is not running. A forced
+ * recovery, or a copy of a running broker, can leave a log without some of its records.
+ *
+ * It reads only the logs, because the next start may rebuild the broker's index. Its own index is an engine
+ * in a temporary folder, so the memory does not grow with a bucket.
+ */
+import type { Clock } from '../base/clock.ts'
+import { CorruptionError, type Disk } from '../base/disk.ts'
+import { NodeDisk } from '../base/node/node-disk.ts'
+import { temporaryFolder } from '../base/node/terminal/temporary-folder.ts'
+import { readRecords } from '../protocol/record.ts'
+import { isControl } from '../protocol/record-batch.ts'
+import { objectStore } from '../services/objects/definition.ts'
+import { chunkKey, hasLetter, idKey, nameOf, parseValue, rangeOf } from '../services/objects/state/keys.ts'
+import { extentsOf } from '../services/objects/state/manifest.ts'
+import { type Content, chunkCountOf, type Version, versionIdOf } from '../services/objects/state/model.ts'
+import { openEngine } from '../storage/directory/engine-folder.ts'
+import { type KeyValueEngine, NO_VALUE, type Operation } from '../storage/engine.ts'
+import { parseFolderName, parseSegmentName } from '../storage/log/segment-names.ts'
+import { batchesOf } from './dump/log-dump.ts'
+
+const ENGINE_MEMORY_BYTES = 32 << 20
+
+/** Yields one line for each version of an object that a client cannot read. */
+export async function* findBrokenObjects(disk: Disk, clock: Clock, root: string): AsyncGenerator<string> {
+  const { prefix } = objectStore.blobLog
+  for (const name of (await disk.list(root)).sort()) {
+    const { topic, stage } = parseFolderName(name) ?? {}
+    if (stage !== 'live' || !topic?.startsWith(prefix)) continue
+    const place = { disk: new NodeDisk(), clock, folder: temporaryFolder('loggerhead-check-') }
+    const index = await openEngine('lsm', { ...place, memoryBytes: ENGINE_MEMORY_BYTES })
+    try {
+      // The check of the log has reported the damage. A repair keeps what is before it.
+      await replay(disk, `${root}/${name}`, index).catch(error => {
+        if (!(error instanceof CorruptionError)) throw error
+      })
+      for await (const line of brokenIn(index)) yield `bucket ${topic.slice(prefix.length)}: ${line}`
+    } finally {
+      await index.close()
+      await place.disk.removeDirectory(place.folder)
+    }
+  }
+}
+
+/** Writes the last value of each key into the index, and of a chunk only that it exists. */
+async function replay(disk: Disk, folder: string, index: KeyValueEngine): Promise<void> {
+  for (const name of (await disk.list(folder)).sort()) {
+    const { suffix, stage } = parseSegmentName(name) ?? {}
+    if (suffix !== '.log' || stage) continue
+    const file = await disk.open(`${folder}/${name}`, { mode: 'read' })
+    try {
+      for await (const { buffer, at } of batchesOf(file))
+        if (!isControl(buffer, at))
+          await index.write(readRecords(buffer, at).map(({ key, value }) => operationOf(key!, value)))
+    } finally {
+      await file.close()
+    }
+  }
+}
+
+function operationOf(key: Buffer, value: Buffer | null): Operation {
+  return value ? { type: 'put', key, value: hasLetter(key, 'd') ? NO_VALUE : value } : { type: 'delete', key }
+}
+
+async function* brokenIn(index: KeyValueEngine): AsyncGenerator<string> {
+  for (const letter of ['c', 'v'] as const)
+    for await (const { key, value } of index.scan(rangeOf(letter))) {
+      const version = parseValue<Version>(value)
+      const lack = version.content && (await lackOf(version.content, index))
+      const which = version.hasId || letter === 'v' ? ` (version ${versionIdOf(version)})` : ''
+      if (lack) yield `the object ${JSON.stringify(nameOf(key))}${which} lacks ${lack}`
+    }
+}
+
+async function lackOf(content: Content, index: KeyValueEngine): Promise<string | undefined> {
+  const manifest = await index.get(idKey('m', content.id))
+  if (!manifest && content.partCount !== undefined) return 'the list of its parts'
+  let [total, missing] = [0, 0]
+  for (const { id, size } of manifest ? extentsOf(manifest) : [content])
+    for (let chunk = 0; chunk < chunkCountOf(size); chunk++, total++)
+      if (!(await index.get(chunkKey(id, chunk)))) missing++
+  return missing > 0 ? `${missing} of ${total} chunks` : undefined
+}
