@@ -30,6 +30,7 @@ const elsewhere: readonly (readonly [command: RegExp, reason: string])[] = [
   [/^npm run (?:bench|load|build)\b|benchmarks\/[a-z/-]+\.ts/, 'takes minutes'],
   [/^LOGGERHEAD_EFFORT=ci |^npm run compat -- --long /, 'the long form of a test'],
   [/^loggerhead demo$/, 'runs until Ctrl-C: src/cli/demo tests it'],
+  [/^aws s3 |^rclone |^export (?:AWS|RCLONE)_/, 'needs clients of S3: compat-tests/s3'],
   [/^ssh /, 'needs another machine'],
   [/^git clone …/, 'has no public address yet'],
   [/partition-counts|guestbook|localhost:8400/, 'needs the code that its page adds: test/sample-service'],

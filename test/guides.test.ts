@@ -48,13 +48,15 @@ test('the first program of import.md lists the topics of Apache Kafka', async ()
   expect(await run(guides.find(({ name }) => name === IMPORT)!, folder)).toMatch(/^golden +1 /m)
 })
 
-/** Returns a temporary folder, with the `loggerhead` command in `bin`. */
+/** Returns a temporary folder, with the `loggerhead` command in `bin`, and Amazon's SDK. */
 function newFolder(): string {
   const folder = mkdtempSync(join(tmpdir(), 'loggerhead-guide-'))
   // If a program fails before it stops its detached broker, the broker ends when its folder is gone.
   onTestFinished(() => rmSync(folder, { recursive: true, force: true, maxRetries: 3 }))
   mkdirSync(join(folder, 'bin'))
   symlinkSync(join(root, 'bin/loggerhead.js'), join(folder, 'bin/loggerhead'))
+  mkdirSync(join(folder, 'node_modules'))
+  symlinkSync(join(root, 'node_modules/@aws-sdk'), join(folder, 'node_modules/@aws-sdk'))
   return folder
 }
 

@@ -10,7 +10,7 @@ const missing = await installHelm()
 if (missing) process.stderr.write(`SKIPPED: ${missing}\n`)
 
 const EVERYTHING =
-  'tls.existingSecret=tls,external.domain=example.com,networkPolicy.enabled=true,serviceMonitor.enabled=true,events.enabled=true'
+  'tls.existingSecret=tls,external.domain=example.com,networkPolicy.enabled=true,serviceMonitor.enabled=true,events.enabled=true,s3.enabled=true'
 
 const helm = (...args: string[]) => runOrThrow('helm', [...args, '--kube-version=1.28.0'], { cwd: root })
 const statefulSet = (values: string) =>
@@ -29,7 +29,7 @@ describe.skipIf(missing)('the templates of the Helm chart', () => {
     expect(wanted.match(/console.mode=[\w-]+/g)).toEqual(['console.mode=read-only'])
   })
 
-  test.each(['tls.existingSecret=null', 'external.domain=example.com,events.enabled=true'])(
+  test.each(['tls.existingSecret=null', 'external.domain=example.com,events.enabled=true,s3.enabled=true'])(
     'give a broker only settings that it knows and accepts, with %s',
     async values => {
       const variables: Record<string, string> = { POD_INDEX: '4', POD_NAME: 'loggerhead-4', NODE_NAME: 'a.b' }

@@ -30,6 +30,10 @@ events:
   # Serves the event bus on port 8082: topics over HTTP, streams and webhooks.
   enabled: false
 
+s3:
+  # Serves Amazon's S3 API on port 9000. Clients need a key: loggerhead s3 key create.
+  enabled: false
+
 # Kubernetes does not let an upgrade change these.
 storage:
   size: 20Gi

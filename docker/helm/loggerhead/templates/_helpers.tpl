@@ -56,6 +56,9 @@ loggerhead.schemas.listeners: https://:8081
 {{- if .Values.events.enabled }}
 loggerhead.events.listeners: {{ ternary "http" "https" (empty .Values.tls.existingSecret) }}://:8082
 {{- end }}
+{{- if .Values.s3.enabled }}
+loggerhead.s3.listeners: {{ ternary "http" "https" (empty .Values.tls.existingSecret) }}://:9000
+{{- end }}
 {{- /* The console shares its port with the metrics, so it would let in those whom `clients` keeps out. */}}
 {{- if and .Values.networkPolicy.enabled .Values.networkPolicy.clients }}
 loggerhead.console.mode: "off"

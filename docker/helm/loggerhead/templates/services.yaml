@@ -14,6 +14,9 @@ spec:
     {{- if .Values.events.enabled }}
     - { name: events, port: 8082, targetPort: events }
     {{- end }}
+    {{- if .Values.s3.enabled }}
+    - { name: s3, port: 9000, targetPort: s3 }
+    {{- end }}
 ---
 apiVersion: v1
 kind: Service

@@ -71,6 +71,9 @@ spec:
             {{- if .Values.events.enabled }}
             - { name: events, containerPort: 8082 }
             {{- end }}
+            {{- if .Values.s3.enabled }}
+            - { name: s3, containerPort: 9000 }
+            {{- end }}
             - { name: http, containerPort: 9644 }
             {{- if .Values.external.domain }}
             - { name: external, containerPort: 9094 }
