@@ -82,8 +82,8 @@ test('fixed limits have the values of the source', () => {
   const places: Record<string, [path: string, text: string]> = {
     'length of a topic name': ['src/storage/log/segment-names.ts', 'TOPIC_LENGTH_MAX = 249'],
     'key of an S3 object': ['src/services/objects/s3/request.ts', 'KEY_BYTES_MAX = 1_024'],
-    'XML in a request to the S3 API': ['src/services/objects/s3/xml.ts', 'DEPTH_MAX = 16'],
-    'CORS rules of a bucket': ['src/services/objects/s3/cors.ts', 'RULES_MAX = 100'],
+    'depth of the XML in a request to S3': ['src/services/objects/s3/xml.ts', 'DEPTH_MAX = 16'],
+    'rules for CORS of a bucket': ['src/services/objects/s3/cors.ts', 'RULES_MAX = 100'],
     'policy of a bucket': ['src/services/objects/s3/policy.ts', 'POLICY_BYTES_MAX = 20 << 10'],
     'fields of a form for S3, before its file': [
       'src/services/objects/s3/payload/form.ts',
