@@ -7,7 +7,7 @@
  *   decision that rests on records which it lacks.
  * - An answer leaves when all that its command has seen is committed, even if it is a refusal.
  */
-import type { Clock, TurnBudget } from '../base/clock.ts'
+import { type Clock, type TurnBudget, withinTime } from '../base/clock.ts'
 import { Queue } from '../base/queue.ts'
 import { Semaphore } from '../base/semaphore.ts'
 import { Subscribers } from '../base/subscribers.ts'
@@ -24,10 +24,14 @@ import { Refusal, type Transaction, type View } from './blob-log.ts'
 /** Commands wait while the records that are not applied yet have this size, or are this many. */
 const UNAPPLIED_BYTES_MAX = 8 << 20
 const UNAPPLIED_RECORDS_MAX = 4_096
+/** A leader whose followers answer, but store nothing, keeps its office and commits nothing. */
+const TIMEOUT_MS = 10_000
+const timedOut = () => new KafkaError('REQUEST_TIMED_OUT', 'the replicas store nothing')
 
 /** The free space of the disk on which a log is. */
 export interface Room {
-  /** Returns why new data is refused now, if it is. */
+  isFull(): boolean
+  /** Returns why new data is refused now, if it is. The disks of the followers count too. */
   findRefusal(): string | undefined
   noteWritten(bytes: number): void
 }
@@ -62,8 +66,13 @@ export class CommandRunner {
   }
 
   /** Runs a command. Rejects with NOT_COORDINATOR only if it has changed nothing. */
-  async run<Output>(command: (transaction: Transaction) => Promise<Output>): Promise<Output> {
-    const { outcome, records, committed } = await this.#turn.run(() => this.#decide(command))
+  run<Output>(command: (transaction: Transaction) => Promise<Output>): Promise<Output> {
+    return withinTime(this.#options.clock, TIMEOUT_MS, this.#run(command), timedOut, 'blob-command')
+  }
+
+  async #run<Output>(command: (transaction: Transaction) => Promise<Output>): Promise<Output> {
+    const deadline = this.#options.clock.mono() + TIMEOUT_MS
+    const { outcome, records, committed } = await this.#turn.run(() => this.#decide(command, deadline))
     await committed
     for (const { key, value } of records.values()) if (value) this.onPut.notify(key)
     if (outcome instanceof Refusal) throw outcome
@@ -81,9 +90,10 @@ export class CommandRunner {
     }
   }
 
-  async #decide<Output>(command: (transaction: Transaction) => Promise<Output>) {
+  async #decide<Output>(command: (transaction: Transaction) => Promise<Output>, deadline: number) {
     const { partition, index, room, clock, turnBudget } = this.#options
     await turnBudget.pause()
+    if (clock.mono() >= deadline) throw timedOut()
     await this.#prepare()
     const [term, end] = [this.#term, this.#end]
     const transaction = new WriteSet(
@@ -138,9 +148,10 @@ export class CommandRunner {
 
   /** Waits until the index has applied the log up to an offset that this leader has appended. */
   async #reach(end: number): Promise<void> {
-    const { partition, replay } = this.#options
+    const { partition, replay, clock } = this.#options
     try {
-      await partition.log.whenCommitted(end) // this fails at once when the leadership ends
+      // This fails at once when the leadership ends.
+      await withinTime(clock, TIMEOUT_MS, partition.log.whenCommitted(end), timedOut, 'blob-command')
       await replay.reach(end)
     } catch {
       throw new KafkaError('NOT_COORDINATOR')

@@ -170,7 +170,7 @@ export class GarbageCollector implements Collector {
   }
 
   #limitsOf({ settings: { segmentBytes, indexBytesMax } }: PartitionLog) {
-    return { segmentBytes, indexBytesMax, isDiskFull: this.#options.room.findRefusal() !== undefined }
+    return { segmentBytes, indexBytesMax, isDiskFull: this.#options.room.isFull() }
   }
 
   /** An index that was lost is no fault of the log, which the cleaner would give up on. */

@@ -130,6 +130,12 @@ export class DiskSpace {
     this.#timer?.cancel()
   }
 
+  /** Returns the reserve of a disk with this size. */
+  reserveOf(totalBytes: number): number {
+    const { reserveBytes, reserveRatio } = this.#options
+    return Math.min(reserveBytes, Math.floor(totalBytes * reserveRatio))
+  }
+
   find(root: string): DirectorySpace | undefined {
     return this.#states.get(root)
   }
@@ -195,11 +201,10 @@ export class DiskSpace {
   }
 
   #update(state: State, availableBytes: number, totalBytes: number): void {
-    const { reserveBytes, reserveRatio } = this.#options
     state.isUnknown = false
     state.availableBytes = availableBytes
     state.totalBytes = totalBytes
-    state.reserveBytes = Math.min(reserveBytes, Math.floor(totalBytes * reserveRatio))
+    state.reserveBytes = this.reserveOf(totalBytes)
     this.#updateAlert(state)
     const wasRefusing = state.isRefusing
     state.isRefusing = isBelow(availableBytes, state.reserveBytes, wasRefusing)

@@ -18,6 +18,7 @@ import { SERVICES } from '../../src/services/index.ts'
 // and hours of simulated time could pass. So they are loaded in advance.
 import '../../src/storage/btree/btree.ts'
 import '../../src/storage/engine/memory-engine.ts'
+import '../../src/broker/blobs/blobs.ts'
 import '../../src/broker/insight/views.ts'
 import '../../src/broker/internal-topics/partition-shared-log.ts'
 import '../../src/broker/kv/running-store.ts'

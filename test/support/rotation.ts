@@ -42,6 +42,7 @@ const SLOW_FILES = [
   'test/package.test.ts',
   'test/guides.test.ts',
   'test/commands.test.ts',
+  'test/simulation/blob-failures.test.ts',
 ]
 
 /**

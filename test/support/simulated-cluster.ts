@@ -36,6 +36,7 @@ export interface ClusterShape {
   seed?: number
   services?: Services
   logger?: Logger
+  levels?: LevelRange
 }
 
 export class SimulatedCluster {
@@ -101,6 +102,7 @@ export class SimulatedCluster {
     const cluster = new SimulatedCluster(shape.seed ?? 1, shape.settings, shape.brokers, shape.listed)
     cluster.services = shape.services ?? SERVICES
     cluster.logger = shape.logger ?? silentLogger
+    cluster.levels = shape.levels ?? OWN_LEVELS
     await cluster.#play(story)
   }
 

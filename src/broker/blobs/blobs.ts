@@ -18,8 +18,10 @@ import {
 import { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import type { PeerRequest } from '../../cluster/links/peers.ts'
 import type { TopicImage } from '../../cluster/metadata/metadata.ts'
+import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { PartitionReplicatedLog } from '../../cluster/partitions/partition-replicated-log.ts'
 import type { ReplicatedLog } from '../../cluster/partitions/replicated-log.ts'
+import { nodeOf } from '../../cluster/replica/replica-id.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { BrokerContext } from '../context.ts'
 import type { InternalTopic, StateMachine } from '../internal-topics/internal-topic.ts'
@@ -59,7 +61,8 @@ export class Blobs {
       machines.follow(partition)
     })
     const room = {
-      findRefusal: () => space.refusalOf(partition.log.root),
+      isFull: () => space.refusalOf(partition.log.root) !== undefined,
+      findRefusal: () => space.refusalOf(partition.log.root) ?? this.#findFullFollowers(partition),
       noteWritten: (bytes: number) => space.wrote(partition.log.root, bytes),
     }
     const machine = owner.blobMachine
@@ -111,6 +114,19 @@ export class Blobs {
   serve({ body }: PeerRequest): Promise<Buffer> {
     const { head, value } = decodeRequest(body)
     return encodeResponse(this.#serve(head.topicId, head, value))
+  }
+
+  /**
+   * Returns a refusal if no majority has room, as far as gossip knows. Data that cannot be committed would
+   * block the deletions behind it for good.
+   */
+  #findFullFollowers({ replica: { voters } }: Partition): string | undefined {
+    const { cluster, space } = this.#context
+    const full = voters.members.map(nodeOf).filter(nodeId => {
+      const load = nodeId !== cluster.nodeId && cluster.quorum?.gossip.loadOf(nodeId)
+      return load && load.freeBytes < space.reserveOf(load.totalBytes)
+    })
+    return 2 * full.length >= voters.members.length ? `the disks of the brokers ${full} are full` : undefined
   }
 
   async #serve(topicId: string, request: BlobRequest, input: unknown): Promise<unknown> {

@@ -49,6 +49,9 @@ import { needsRoll, Segment, type UnsealedSegment } from './segment.ts'
 import type { TailEntry } from './tail-cache.ts'
 import { removeFromDisk, type TruncatedLog, truncateLog } from './truncation.ts'
 
+/** What a blob log may append to a full disk. Only its tombstones can free its space. */
+const SPARE_BYTES = 16 << 20
+
 export interface Appended {
   baseOffset: number
   flight: Flight
@@ -112,6 +115,7 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
   #restart: string | undefined
   #rewinds = 0
   #ignoresFullDisk = false
+  #bytesOnFullDisk = 0
   #hasFolder: boolean
   #making: Promise<void> | undefined
   #replacing: Promise<void> | undefined
@@ -309,7 +313,7 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
   append(batch: Buffer, epoch: number, ref: BufferRef | null = null): Appended {
     this.requireUsable()
     const { full } = this.#environment
-    if (full && !this.#ignoresFullDisk) throw new KafkaError('KAFKA_STORAGE_ERROR', full)
+    if (full && !this.#mayUseFullDisk) throw new KafkaError('KAFKA_STORAGE_ERROR', full)
     stampBatch(batch, 0, this.#endOffset, epoch)
     return this.#add(batch, epoch, ref)
   }
@@ -330,6 +334,7 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
     const position = segment.sizeBytes
     const flight = this.#writer.add(segment, batch, baseOffset, endOffset, epoch, ref)
     segment.note(batch, 0, position, this.#settings.indexIntervalBytes)
+    this.#bytesOnFullDisk = this.#environment.full ? this.#bytesOnFullDisk + batch.length : 0
     this.epochs.assign(epoch, baseOffset)
     this.producers.append(batch, 0)
     this.#endOffset = endOffset
@@ -350,7 +355,11 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
 
   /** Whether the log accepts appends at the moment. */
   get isWritable(): boolean {
-    return this.isUsable && (!this.#environment.full || this.#ignoresFullDisk)
+    return this.isUsable && (!this.#environment.full || this.#mayUseFullDisk)
+  }
+
+  get #mayUseFullDisk(): boolean {
+    return this.#ignoresFullDisk || (this.#settings.isIndexed === true && this.#bytesOnFullDisk < SPARE_BYTES)
   }
 
   /** For how many milliseconds the disk has not finished a write; 0 if none is under way. */

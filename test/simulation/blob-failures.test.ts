@@ -1,0 +1,354 @@
+/**
+ * Lets readers, deletions, compactions and failures of a bucket's log meet at chosen moments.
+ *
+ * @module-tag system
+ */
+import { expect, test, vi } from 'vitest'
+import { deleteTopics } from '../../src/client/topics.ts'
+import { FeatureLevel, OWN_LEVELS } from '../../src/cluster/metadata/feature-level.ts'
+import { objectStore } from '../../src/services/objects/definition.ts'
+import * as objects from '../../src/services/objects/objects.ts'
+import type { Bucket, BucketMachine } from '../../src/services/objects/state/machine.ts'
+import { readContent } from '../../src/services/objects/store/blob-reader.ts'
+import { BlobWriter } from '../../src/services/objects/store/blob-writer.ts'
+import { createBucket, deleteBucket } from '../../src/services/objects/store/buckets.ts'
+import type { ServiceHost } from '../../src/services/service.ts'
+import { bucketPartitionOf, recordsOf } from '../support/blob-replicas.ts'
+import { playS3 } from '../support/s3-scene.ts'
+import { SimulatedCluster } from '../support/simulated-cluster.ts'
+
+const MIB = 1 << 20
+const cause = { user: 'ann' }
+const urlOf = (nodeId: number) => `http://broker-${nodeId}:9000`
+const bodyOf = (key: string, size: number) => Buffer.alloc(size, key.padEnd(7, '.'))
+const outcomeOf = (work: Promise<unknown>) =>
+  work.then(
+    () => 'ok',
+    error => error.error ?? error.code ?? error,
+  )
+
+/** Brokers with the bucket `b`, which the test uses as their service does. */
+class Scene {
+  readonly hosts = new Map<string, ServiceHost<never>>()
+  cluster!: SimulatedCluster
+
+  static play(brokers: number, story: (scene: Scene) => Promise<void>, levels = OWN_LEVELS): Promise<void> {
+    const scene = new Scene()
+    const isOld = levels !== OWN_LEVELS
+    const open: typeof objects.open = host => {
+      scene.hosts.set(host.settings.value('loggerhead.s3.listeners')[0]!, host as ServiceHost<never>)
+      return objects.open(host)
+    }
+    const settings = (nodeId: number) => ({
+      ...((scene.cluster || !isOld) && { 'loggerhead.s3.listeners': urlOf(nodeId) }),
+      'loggerhead.blobs.segment.bytes': MIB,
+      'loggerhead.journal.bytes': MIB,
+      'loggerhead.disk.reserve.bytes': 4 * MIB,
+      'loggerhead.disk.reserve.ratio': 1,
+    })
+    const services = [{ ...objectStore, load: async () => ({ ...objects, open }) }]
+    return SimulatedCluster.playOn(
+      { brokers, settings, services: isOld ? [] : services, levels },
+      async cluster => {
+        scene.cluster = cluster
+        cluster.services = services
+        if (!isOld) await createBucket(await scene.buckets(1), 'b', 'ann')
+        await story(scene)
+      },
+    )
+  }
+
+  get leader(): number {
+    return this.cluster.nodes.find(nodeId => this.partition(nodeId)?.replica.isServing)!
+  }
+
+  get followers(): number[] {
+    return this.cluster.nodes.filter(nodeId => nodeId !== this.leader && this.partition(nodeId))
+  }
+
+  broker = (nodeId: number) => this.cluster.brokers.get(nodeId)!
+  partition = (nodeId: number) => bucketPartitionOf(this.broker(nodeId), 'b')!
+  bucket = async (nodeId = this.leader) => (await (await this.buckets(nodeId)).find('b'))!
+
+  async buckets(nodeId: number) {
+    await this.cluster.portOf(nodeId, 9000).another().fetch('GET /') // the first request opens the service
+    return this.hosts.get(urlOf(nodeId))!.blobLogs<BucketMachine>()
+  }
+
+  put(bucket: Bucket, key: string, body: number | AsyncIterable<Buffer>) {
+    const parts = typeof body === 'number' ? [bodyOf(key, body)] : body
+    return new BlobWriter(this.cluster.simulation.random).write(bucket, parts, ({ id, size, data }) =>
+      bucket.write('putObject', {
+        key,
+        cause,
+        headers: {},
+        via: 'Put',
+        content: { id, size, etag: id },
+        data,
+      }),
+    )
+  }
+
+  /** Returns the size of an object, after it has checked the bytes. */
+  async get(source: Bucket | Awaited<ReturnType<Bucket['open']>>, key: string): Promise<number> {
+    const reader = { read: source.read.bind(source), close() {} } as Awaited<ReturnType<Bucket['open']>>
+    const { content } = (await reader.read('headObject', { key })).version
+    const bytes = Buffer.concat(await Array.fromAsync(readContent(reader, content)))
+    expect(bytes.equals(bodyOf(key, content.size))).toBe(true)
+    return bytes.length
+  }
+
+  /** Writes and deletes so much that all earlier records are in closed segments. */
+  async churn(bucket: Bucket): Promise<void> {
+    await this.put(bucket, 'churn', 2 * MIB)
+    await bucket.write('deleteObject', { key: 'churn', cause })
+  }
+
+  async shrinks(nodeId: number, bytes = MIB / 8): Promise<void> {
+    for (let waited = 0; waited < 60 && this.partition(nodeId).log.sizeBytes >= bytes; waited++)
+      await this.cluster.pause(1_000)
+    expect(this.partition(nodeId).log.sizeBytes, `the log of ${nodeId}`).toBeLessThan(bytes)
+  }
+
+  async leaveRoom(nodeId: number, bytes: number): Promise<void> {
+    const { disk } = this.cluster.hosts.get(nodeId)!
+    const { totalBytes, availableBytes } = await disk.space('/')
+    disk.quotaBytes = totalBytes - availableBytes + bytes
+  }
+
+  async restartWithoutIndex(nodeId: number): Promise<void> {
+    this.cluster.hosts.get(nodeId)!.loseFolder('/data/engine-blobs')
+    await this.cluster.start(nodeId)
+  }
+}
+
+test.each([
+  ['the leader', 1, 'it closes'],
+  ['the leader', 1, 'an hour has passed'],
+  ['the leader', 1, 'the disk is full'],
+  ['a broker without a replica', 4, 'it closes'],
+])('a reader on %s of %i keeps a deleted object until %s', (_, brokers, end) =>
+  Scene.play(brokers, async scene => {
+    const { cluster, leader } = scene
+    const bucket = await scene.bucket(cluster.nodes.find(nodeId => !scene.partition(nodeId)))
+    await scene.put(bucket, 'a', 9 * MIB)
+    const reader = await bucket.open()
+    await bucket.write('deleteObject', { key: 'a', cause })
+    await cluster.pause(30_000)
+    expect(await scene.get(reader, 'a')).toBe(9 * MIB)
+    if (end === 'it closes') reader.close()
+    else if (end === 'an hour has passed') cluster.simulation.schedule.skip(3_600_000)
+    else await scene.leaveRoom(leader, 2 * MIB)
+    await scene.shrinks(leader)
+    expect(await outcomeOf(scene.get(reader, 'a'))).toBe('REQUEST_TIMED_OUT')
+  }),
+)
+
+test('a follower that catches up over a compacted value does not show the one before it', () =>
+  Scene.play(3, async scene => {
+    const { cluster, leader, followers } = scene
+    const [bucket, far] = [await scene.bucket(), await scene.bucket(followers[0])]
+    await scene.put(bucket, 'a', 1)
+    expect(await scene.get(far, 'a')).toBe(1)
+    const link = [`broker-${leader}`, `broker-${followers[0]}`] as const
+    cluster.simulation.network.cut(...link, { oneWay: true })
+    await scene.put(bucket, 'a', 3 * MIB)
+    await scene.churn(bucket)
+    // The leader's answer with the read index is on its way for as long as the link is cut.
+    const [readIndex, answer] = [scene.partition(leader).log.committedEnd, Promise.withResolvers<number>()]
+    const log = await scene.broker(followers[0]!).context.machines.openLog(scene.partition(followers[0]!))
+    const asking = vi.spyOn(log, 'readIndex').mockReturnValueOnce(answer.promise)
+    const reading = far.read('headObject', { key: 'a' })
+    expect(asking).toHaveBeenCalled()
+    await scene.put(bucket, 'between', 3 * MIB)
+    await scene.put(bucket, 'a', 2)
+    await scene.shrinks(leader, 4 * MIB)
+    cluster.simulation.network.heal(...link)
+    await cluster.until(
+      () => cluster.leadersOf('__bucket.b', followers[0]!)[0]! > 0 || log.committedEnd >= readIndex,
+    )
+    answer.resolve(readIndex)
+    expect((await reading).version.content.size).toBe(2)
+  }))
+
+test('a tombstone stays while an earlier segment has its key, so a rebuilt index equals the old one', () =>
+  Scene.play(1, async scene => {
+    const bucket = await scene.bucket()
+    await scene.put(bucket, 'small', 1)
+    await scene.put(bucket, 'large', MIB)
+    await scene.churn(bucket)
+    await bucket.write('deleteObject', { key: 'small', cause })
+    await scene.churn(bucket)
+    await scene.shrinks(1, 1.1 * MIB)
+    const records = await recordsOf(scene.broker(1), 'b')
+    await scene.restartWithoutIndex(1)
+    expect(await outcomeOf(scene.get(await scene.bucket(1), 'small'))).toBe('NoSuchKey')
+    expect(await recordsOf(scene.broker(1), 'b')).toEqual(records)
+  }))
+
+test('tombstones stay until an absent follower has them, and go then', () =>
+  Scene.play(3, async scene => {
+    const [bucket, absent] = [await scene.bucket(), scene.followers[0]!]
+    const keys = Array.from({ length: 50 }, (_, at) => `${at}`.padEnd(1_000, '-'))
+    await Promise.all(keys.map(key => scene.put(bucket, key, 1)))
+    await scene.cluster.pause(100)
+    await scene.broker(absent).close()
+    await Promise.all(keys.map(key => bucket.write('deleteObject', { key, cause })))
+    await scene.churn(bucket)
+    await scene.shrinks(scene.leader)
+    await scene.cluster.pause(20_000)
+    await scene.cluster.start(absent)
+    await scene.cluster.pause(2_000)
+    await scene.churn(bucket) // only an append tells a follower what all replicas have
+    for (const nodeId of scene.cluster.nodes) await scene.shrinks(nodeId, 5_000)
+    expect((await recordsOf(scene.broker(absent), 'b')).filter(line => line[0] !== 's')).toEqual([])
+  }))
+
+test('a power cut at any step of a compaction loses no object, and brings none back', () =>
+  Scene.play(1, async scene => {
+    const { cluster } = scene
+    const host = cluster.hosts.get(1)!
+    for (let step = 0, isCut = true; isCut; step++) {
+      const bucket = await scene.bucket(1)
+      await scene.put(bucket, 'kept', 100 + step)
+      await scene.churn(bucket)
+      let changes = 0
+      isCut = false
+      host.beforeChange = path => {
+        if (!(changes > 0 ? path.includes('__bucket') : path.endsWith('.cleaned')) || changes++ < step) return
+        isCut = true
+        host.beforeChange = undefined
+        host.cutPower()
+      }
+      await cluster.until(() => isCut || scene.partition(1).log.sizeBytes < MIB)
+      host.beforeChange = undefined
+      if (!isCut) expect(step).toBeGreaterThan(10)
+      else if (step % 2 === 0) await cluster.start(1)
+      else await scene.restartWithoutIndex(1)
+      expect(await scene.get(await scene.bucket(1), 'kept')).toBe(100 + step)
+      expect((await recordsOf(scene.broker(1), 'b')).map(line => line[0]).join('')).toBe('cds')
+      await scene.shrinks(1, MIB)
+    }
+  }))
+
+test.each([
+  ['objects fill the disk', 1, 8 * MIB],
+  ['objects fill all disks', 3, 8 * MIB],
+  ['objects fill the disks of the followers', 3, 8 * MIB],
+  ['another program fills the disk', 1, 400_000],
+  ['another program fills all disks', 3, 400_000],
+])('if %s, data is refused, reads and deletions work, and the space returns', (what, brokers, room) =>
+  Scene.play(brokers, async scene => {
+    const bucket = await scene.bucket()
+    await scene.put(bucket, 'old', 6 * MIB)
+    const full = what.endsWith('followers') ? scene.followers : scene.cluster.nodes
+    for (const nodeId of full) await scene.leaveRoom(nodeId, room)
+    let outcome = 'ok'
+    for (let count = 0; count < 12 && outcome === 'ok'; count++) {
+      await scene.cluster.pause(2_000)
+      outcome = await outcomeOf(scene.put(bucket, `new ${count}`, MIB))
+    }
+    expect(outcome).toBe('KAFKA_STORAGE_ERROR')
+    for (const nodeId of scene.cluster.nodes)
+      expect(await scene.get(await scene.bucket(nodeId), 'old')).toBe(6 * MIB)
+    await bucket.write('deleteObject', { key: 'old', cause })
+    await scene.cluster.pause(20_000)
+    expect(await outcomeOf(scene.put(bucket, 'next', MIB / 2))).toBe('ok')
+  }),
+)
+
+test('a write ends with an error if the followers answer, but store nothing', () =>
+  Scene.play(3, async scene => {
+    const bucket = await scene.bucket()
+    for (const nodeId of scene.followers)
+      vi.spyOn(scene.partition(nodeId).log, 'isWritable', 'get').mockReturnValue(false)
+    const puts = Array.from({ length: 50 }, (_, at) => outcomeOf(scene.put(bucket, `${at}`, MIB / 4)))
+    expect(new Set(await Promise.all(puts))).toEqual(new Set(['REQUEST_TIMED_OUT']))
+  }))
+
+test('a PUT goes on when the leader loses its power', () =>
+  Scene.play(3, async scene => {
+    const bucket = await scene.bucket(scene.followers[0])
+    const body = bodyOf('a', 4 * MIB)
+    async function* parts() {
+      yield body.subarray(0, 2 * MIB)
+      scene.cluster.hosts.get(scene.leader)!.cutPower()
+      yield body.subarray(2 * MIB)
+    }
+    await scene.put(bucket, 'a', parts())
+    expect(await scene.get(bucket, 'a')).toBe(4 * MIB)
+  }))
+
+test('either DeleteBucket or a PUT beside it succeeds', () =>
+  Scene.play(3, async scene => {
+    const outcomes = new Set<string>()
+    for (const delayMs of [0, 1, 2, 3, 5, 8, 13, 40]) {
+      await createBucket(await scene.buckets(1), 'b', 'ann')
+      const [one, other] = [await scene.bucket(1), await scene.bucket(2)]
+      const deleting = scene.cluster.pause(delayMs).then(() => deleteBucket(other))
+      const both = await Promise.all([scene.put(one, 'a', MIB / 2), deleting].map(outcomeOf))
+      outcomes.add(both.join().replace('UNKNOWN_TOPIC_ID', 'NoSuchBucket'))
+      if (both[0] === 'ok') await one.write('deleteObject', { key: 'a', cause })
+    }
+    expect([...outcomes].sort()).toEqual(['NoSuchBucket,ok', 'ok,BucketNotEmpty'])
+  }))
+
+test.each([
+  [1, 'CORRUPT_MESSAGE', 'whole'],
+  [3, 'ok', 'whole'],
+  [3, 'ok', 'compacted'],
+])(
+  'with %i brokers, a read of a damaged chunk fails, and later ends as %s, in a %s segment',
+  (brokers, outcome, kind) =>
+    Scene.play(brokers, async scene => {
+      const [{ cluster, leader }, bucket] = [scene, await scene.bucket()]
+      await scene.put(bucket, 'a', kind === 'whole' ? 2 * MIB : 200_000)
+      await scene.churn(bucket)
+      await cluster.pause(30_000)
+      await scene.broker(leader).close()
+      cluster.hosts.get(leader)!.disk.flip(scene.partition(leader).log.segments[0]!.path, 100_000)
+      await cluster.start(leader)
+      await cluster.pause(3_000)
+      const read = async () => outcomeOf(scene.get(await scene.bucket(leader), 'a'))
+      expect(await read()).toBe('CORRUPT_MESSAGE')
+      await cluster.pause(30_000)
+      expect(await read()).toBe(outcome)
+      const held = recordsOf(scene.broker(leader), 'b')
+      expect(await outcomeOf(held)).toBe(outcome)
+    }),
+)
+
+test('of two large PUTs with If-None-Match, one fails, although the key was free when both began', () =>
+  playS3(async s3 => {
+    await s3('PUT /photos')
+    const put = () => s3('PUT /photos/a', { body: Buffer.alloc(MIB), headers: { 'if-none-match': '*' } })
+    expect((await Promise.all([put(), put()])).map(({ status }) => status).sort()).toEqual([200, 412])
+  }))
+
+test("buckets wait for their feature level, and the level for a user's topic with their prefix", () =>
+  Scene.play(
+    3,
+    async scene => {
+      const { cluster } = scene
+      expect(await cluster.createTopic('__bucket.old', [[1, 2, 3]])).toMatchObject({ errorCode: 0 })
+      cluster.levels = OWN_LEVELS
+      for (const nodeId of cluster.nodes) {
+        await scene.broker(nodeId).close()
+        await cluster.start(nodeId)
+      }
+      await cluster.pause(5_000)
+      const create = async () => outcomeOf(createBucket(await scene.buckets(2), 'b', 'ann'))
+      const { admin } = cluster.nodes
+        .map(id => scene.broker(id).context.cluster)
+        .find(one => one.isController)!
+      expect(await create()).toBe('UNSUPPORTED_VERSION')
+      await expect(admin.raiseLevel(FeatureLevel.OBJECTS, false)).rejects.toThrow('__bucket.old')
+      await deleteTopics(cluster.client, ['__bucket.old'])
+      await admin.raiseLevel(FeatureLevel.OBJECTS, false)
+      await cluster.pause(500)
+      expect(await create()).toBe('ok')
+      await scene.put(await scene.bucket(3), 'a', MIB)
+      expect(await scene.get(await scene.bucket(1), 'a')).toBe(MIB)
+    },
+    { oldest: 1, newest: FeatureLevel.OBJECTS - 1 },
+  ))
