@@ -31,6 +31,7 @@ const PEER_PORT = 9093
 const STORE_PORT = 2379
 const REGISTRY_PORT = 8081
 const BUS_PORT = 8082
+const S3_PORT = 9000
 const RESTART_MS = 300
 const RACKS = 4
 /** Maximum additional delay of a message on a slow way, and of an operation on a slow disk. */
@@ -50,6 +51,7 @@ export const addressOf = (nodeId: number) => ({ host: nameOf(nodeId), port: CLIE
 export const storeAddressOf = (nodeId: number) => ({ host: nameOf(nodeId), port: STORE_PORT })
 export const registryAddressOf = (nodeId: number) => ({ host: nameOf(nodeId), port: REGISTRY_PORT })
 export const busAddressOf = (nodeId: number) => ({ host: nameOf(nodeId), port: BUS_PORT })
+export const s3AddressOf = (nodeId: number) => ({ host: nameOf(nodeId), port: S3_PORT })
 
 export type Settings = Readonly<Record<string, string | number>>
 
@@ -375,6 +377,7 @@ function settingsOf(nodeId: number, peerPort = PEER_PORT): Settings {
     'loggerhead.kv.listeners': `http://${nameOf(nodeId)}:${STORE_PORT}`,
     'loggerhead.schemas.listeners': `http://${nameOf(nodeId)}:${REGISTRY_PORT}`,
     'loggerhead.events.listeners': `http://${nameOf(nodeId)}:${BUS_PORT}`,
+    'loggerhead.s3.listeners': `http://${nameOf(nodeId)}:${S3_PORT}`,
     'default.replication.factor': 3,
     'min.insync.replicas': 2,
     'offsets.topic.replication.factor': 3,

@@ -29,6 +29,7 @@ import { GroupClients, SETTLE_MS } from './group-clients.ts'
 import { HEARTBEAT_GROUP_SETTINGS, HeartbeatClients } from './heartbeat-clients.ts'
 import { History } from './history.ts'
 import { MemberChanges } from './member-changes.ts'
+import { BUCKET, OBJECT_SETTINGS, ObjectClients } from './object-clients.ts'
 import { withRegistry } from './registry-stage.ts'
 import { findExcess, remainsOf } from './remains.ts'
 import { entriesOf, ReplicaWatch } from './replica-watch.ts'
@@ -58,6 +59,7 @@ const RUN_MS_MAX = 300_000
 
 const SETTINGS = {
   ...HEARTBEAT_GROUP_SETTINGS,
+  ...OBJECT_SETTINGS,
   ...SCHEMA_SETTINGS,
   ...WORKER_SETTINGS,
   'group.min.session.timeout.ms': 1_000,
@@ -82,7 +84,7 @@ export class ViolationError extends Error {
 }
 
 /** The workloads that can run alone. */
-export const WORKLOADS = ['workers', 'schemas', 'events', 'tiers'] as const
+export const WORKLOADS = ['workers', 'schemas', 'events', 'objects', 'tiers'] as const
 
 export interface RunOptions {
   /** Number of machines. The default is three. */
@@ -115,6 +117,8 @@ export class ClusterRun {
   readonly schemas: SchemaWorkload | undefined
   /** In some runs, there are clients and sinks of the event bus. */
   readonly events: EventWorkload | undefined
+  /** Only the runs that ask for them have clients of S3. */
+  readonly objects: ObjectClients | undefined
   /** Changes the settings of topics. */
   readonly settings: SettingsClient
   /** In some runs, somebody makes a backup. */
@@ -167,6 +171,7 @@ export class ClusterRun {
     if (only ? only === 'schemas' : forSchemas.below(3) === 0) this.schemas = this.#createSchemas(forSchemas)
     const forEvents = random.fork('events')
     if (only ? only === 'events' : forEvents.below(5) === 0) this.events = this.#createEvents(forEvents)
+    if (only === 'objects') this.objects = this.#createObjects(random.fork('objects'))
     this.settings = new SettingsClient(this.#clients, random.fork('settings'), TOPICS.keys())
     const forBackup = random.fork('backup')
     // A backup has the flipped bits of its node, and lacks the partitions that have moved away.
@@ -185,7 +190,8 @@ export class ClusterRun {
   get acknowledged(): number {
     const checked =
       Object.keys(this.schemas?.history.stored ?? {}).length + (this.events?.history.log.length ?? 0)
-    return this.history.acknowledged + (this.workers?.history.jobs.length ?? 0) + checked
+    const others = (this.workers?.history.jobs.length ?? 0) + (this.objects?.counts.written ?? 0)
+    return this.history.acknowledged + others + checked
   }
 
   /** Plays the whole run. Rejects with `ViolationError` if a rule was broken. */
@@ -229,6 +235,12 @@ export class ClusterRun {
     return events
   }
 
+  #createObjects(random: Random): ObjectClients {
+    this.#clients.moved.clear()
+    this.#clients.moved.set(`__bucket.${BUCKET}`, 1)
+    return new ObjectClients(this.simulation, this.#nodes, this.#stageOf(random), text => this.#fail(text))
+  }
+
   #stageOf(random: Random): Stage {
     const clients = this.#clients
     return {
@@ -253,14 +265,13 @@ export class ClusterRun {
     await this.#clients.createTopics()
     if (this.transactions) await this.#clients.createTopics(TRANSACTION_TOPICS)
     await this.workers?.start()
-    await this.schemas?.start()
-    await this.events?.start()
+    for (const workload of [this.schemas, this.events, this.objects]) await workload?.start()
     const clients = this.#hasAllClients ? this.#clients.run() : this.#clients.move()
     const store = this.store?.run()
     const transactions = this.transactions?.run()
     const group = this.group?.run()
     const settings = this.#hasAllClients ? this.settings.run() : undefined
-    const late: (Promise<void> | undefined)[] = []
+    const late = [this.objects?.run()]
     this.#nodes.onStall = stall =>
       late.push(this.store?.writeAcross(stall), this.transactions?.writeAcross(stall))
     const backup = this.#backups?.run().catch(error => this.#fail(`the backup has failed: ${error.stack}`))
@@ -286,6 +297,7 @@ export class ClusterRun {
     await this.events?.stop()
     await backup
     await this.#check()
+    await this.objects?.finish(findReason => this.#until(EVENTS_MS, findReason))
     if (this.#backups) {
       this.#isEnded = true // a restore breaks the rules that `ReplicaWatch` checks
       return this.#backups.restore()
@@ -383,8 +395,8 @@ export class ClusterRun {
   /** Returns what a broker still has although all clients have gone, or undefined if there is nothing. */
   async #findRemains(): Promise<string | undefined> {
     const names = this.#nodes.all.map(({ host }) => host.name)
-    // The bus of each broker keeps its producer for the next event.
-    const producers = this.events ? names.length : 0
+    // The bus of each broker keeps its producer for the next event, and so does the leader of a bucket.
+    const producers = this.events || this.objects ? names.length : 0
     for (const node of this.#nodes.all) {
       const excess = findExcess(await remainsOf(node, this.simulation.network), names, producers)
       if (excess) return `node ${node.id} still has ${excess}`

@@ -161,6 +161,7 @@ async function differenceOf(replicas: readonly Replica[], cleanedTo: number): Pr
     if (log.startOffset !== first.startOffset)
       return `begins at ${first.startOffset} and at ${log.startOffset}`
   }
+  if (first.settings.isIndexed) return undefined // each replica collects other segments
   const from = Math.max(cleanedTo, ...replicas.map(({ log }) => Math.max(log.cleanedTo, log.startOffset)))
   const bytes = await bytesFrom(first, from)
   for (const { log } of others)

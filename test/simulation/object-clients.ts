@@ -1,0 +1,254 @@
+/**
+ * Clients of S3 in a simulated cluster. They put, copy, read and delete a few objects through all brokers. The
+ * segments are small, so garbage is collected all the time. docs/internals/testing.md has the rules.
+ */
+import { hash } from 'node:crypto'
+import { pause } from '../../src/base/clock.ts'
+import type { Random } from '../../src/base/random.ts'
+import { PENDING_MS } from '../../src/services/objects/state/blobs.ts'
+import { BLOBS_ENGINE_FOLDER } from '../../src/storage/directory/engine-folder.ts'
+import { bucketPartitionOf, recordsOf } from '../support/blob-replicas.ts'
+import { PortClient, type SentHeaders } from '../support/port-client.ts'
+import type { Stage } from '../workloads/stage.ts'
+import { createTopic, readAll } from '../workloads/topics.ts'
+import { type ClusterNode, type ClusterNodes, DIRECTORIES, s3AddressOf } from './cluster-nodes.ts'
+import { FAULTS_MS } from './fault-plan.ts'
+import { findMisfit, type Operation, type Values } from './linearizability.ts'
+import type { Simulation } from './simulation.ts'
+
+export const BUCKET = 'things'
+export const OBJECT_SETTINGS = { 'loggerhead.blobs.segment.bytes': 1 << 20 }
+const EVENTS = 'changes'
+const KEYS = ['a', 'a/b', 'c']
+const CLIENTS = 4
+const OPERATIONS = 30
+const PAUSE_MS = 400
+const SIZES = [7, 7, 5_000, 100_000, 262_144, 300_000, 900_000]
+const PATIENCE_MS = 20_000
+/** What may remain of an empty bucket: its configuration, the marks of elections, and a little garbage. */
+const EMPTY_BYTES_MAX = 32 << 10
+
+type Until = (findReason: () => Promise<string | undefined> | string | undefined) => Promise<void>
+type Answer = { status: number; headers: SentHeaders; body: Buffer }
+
+const textsOf = ({ body }: Answer, name: string) =>
+  Array.from(String(body).matchAll(RegExp(`<${name}>(.*?)</${name}>`, 'g')), match => match[1]!)
+
+export class ObjectClients {
+  readonly history: Operation[] = []
+  readonly counts = { written: 0, refused: 0, read: 0, events: 0 }
+  readonly #simulation: Simulation
+  readonly #nodes: ClusterNodes
+  readonly #stage: Stage
+  readonly #random: Random
+  readonly #fail: (text: string) => void
+  /** The size of each value. Its body repeats its name. */
+  readonly #sizes = new Map<string, number>()
+  readonly #etags = new Map<string, string>()
+  /** The value that each key had when a client last looked. */
+  readonly #known = new Map<string, string | null>()
+  /** The ids of the requests that have created an object. */
+  readonly #created: string[] = []
+  #isQuiet = false
+
+  constructor(simulation: Simulation, nodes: ClusterNodes, stage: Stage, fail: (text: string) => void) {
+    this.#simulation = simulation
+    this.#nodes = nodes
+    this.#stage = stage
+    this.#random = stage.random
+    this.#fail = fail
+  }
+
+  async start(): Promise<void> {
+    const client = await this.#stage.connect('creator')
+    await createTopic(client, EVENTS, 1, {})
+    const events = ['Created', 'Removed'].map(name => `<Event>s3:Object${name}:*</Event>`).join('')
+    const rule = `<QueueConfiguration><Queue>arn:loggerhead:kafka:::${EVENTS}</Queue>${events}</QueueConfiguration>`
+    const versioning = '<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>'
+    await this.#insist('PUT ')
+    await this.#insist('PUT ?notification', `<NotificationConfiguration>${rule}</NotificationConfiguration>`)
+    if (this.#random.below(5) === 0) await this.#insist('PUT ?versioning', versioning)
+  }
+
+  async run(): Promise<void> {
+    const play = async () => {
+      const end = this.#nodes.clock.mono() + 2 * FAULTS_MS
+      for (let count = 0; count < OPERATIONS && this.#nodes.clock.mono() < end; count++) {
+        await this.#pause(PAUSE_MS)
+        await this.#operate(this.#pick(KEYS))
+      }
+    }
+    if (this.#random.below(2) === 0) void this.#pause(FAULTS_MS).then(() => this.#loseIndex())
+    await Promise.all(Array.from({ length: CLIENTS }, play))
+  }
+
+  /** Checks the history and the indexes. Then deletes everything, and checks that it is gone for good. */
+  async finish(until: Until): Promise<void> {
+    this.#isQuiet = true
+    for (const node of this.#nodes.all) for (const key of KEYS) await this.#get(key, node)
+    const misfit = findMisfit(this.history)
+    if (misfit) this.#fail(`no order explains ${JSON.stringify(misfit)}`)
+    await until(() => this.#findRecord('e'))
+    await this.#checkEvents()
+    this.#loseIndex()
+    await until(() => this.#findRecord('e'))
+    for (const [list, id] of [
+      ['versions', 'versionId'],
+      ['uploads', 'uploadId'],
+    ] as const) {
+      const page = await this.#insist(`GET ?${list}`)
+      const ids = textsOf(page, id[0]!.toUpperCase() + id.slice(1))
+      for (const [at, key] of textsOf(page, 'Key').entries())
+        await this.#insist(`DELETE /${key}?${id}=${ids[at]}`)
+    }
+    await until(() => this.#findRecord('e'))
+    this.#simulation.schedule.skip(PENDING_MS * 1.1)
+    await until(() => this.#findRecord('^s'))
+    await until(() => this.#findLargeLog())
+    this.#loseIndex()
+    await until(() => this.#findRecord('^s'))
+  }
+
+  async #operate(key: string): Promise<void> {
+    const kind = this.#pick(['get', 'get', 'get', 'put', 'put', 'swap', 'swap', 'upload', 'copy', 'delete'])
+    if (kind === 'get') return this.#get(key)
+    if (kind === 'delete') return this.#write(`DELETE /${key}`, '', {}, {}, { [key]: null })
+    const source = kind === 'copy' ? this.#pick(KEYS.filter(one => one !== key)) : key
+    const known = this.#known.get(source) ?? null
+    const etag = `"${this.#etags.get(known!)}"`
+    if (kind === 'copy') {
+      const headers = { 'x-amz-copy-source': `${BUCKET}/${source}`, 'x-amz-copy-source-if-match': etag }
+      return this.#write(`PUT /${key}`, '', headers, { [source]: known }, { [key]: known })
+    }
+    const value = `${this.#sizes.size}`.padEnd(7, '.')
+    const body = Buffer.alloc(this.#sizes.set(value, this.#pick(SIZES)).get(value)!, value)
+    const md5 = hash('md5', body)
+    this.#etags.set(value, kind === 'upload' ? `${hash('md5', Buffer.from(md5, 'hex'))}-1` : md5)
+    const [condition, seen] =
+      kind === 'put' ? [{}, {}] : [known ? { 'if-match': etag } : { 'if-none-match': '*' }, { [key]: known }]
+    if (kind !== 'upload') return this.#write(`PUT /${key}`, body, condition, seen, { [key]: value })
+    const [uploadId] = textsOf(await this.#send(`POST /${key}?uploads`), 'UploadId')
+    const path = `/${key}?uploadId=${uploadId}`
+    if (!uploadId || (await this.#send(`PUT ${path}&partNumber=1`, body)).status !== 200) return
+    const parts = `<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>${md5}</ETag></Part></CompleteMultipartUpload>`
+    await this.#write(`POST ${path}`, parts, condition, seen, { [key]: value })
+  }
+
+  async #write(line: string, body: string | Buffer, headers: SentHeaders, seen: Values, written: Values) {
+    const calledAt = this.#nodes.clock.mono()
+    const answer = await this.#send(line, body, headers)
+    const [key, value] = Object.entries(written)[0]!
+    // The broker repeats a completion that has no answer. By then, its object may be gone with the upload.
+    const isUnknown = answer.status >= 500 || textsOf(answer, 'Code')[0] === 'NoSuchUpload'
+    if (isUnknown) this.history.push({ calledAt, answeredAt: Infinity, seen, written })
+    else if (answer.status >= 400) this.counts.refused++
+    else {
+      this.history.push({ calledAt, answeredAt: this.#nodes.clock.mono(), seen, written })
+      this.counts.written++
+      this.#known.set(key, value)
+      if (value) this.#created.push(answer.headers['x-amz-request-id']!)
+    }
+  }
+
+  async #get(key: string, node?: ClusterNode): Promise<void> {
+    const calledAt = this.#nodes.clock.mono()
+    const { status, body, headers } = await this.#send(`GET /${key}`, '', {}, node)
+    if (status >= 500) return this.#isQuiet ? this.#fail(`GET /${key} still fails: ${body}`) : undefined
+    const value = status === 404 ? null : body.toString('latin1', 0, 7)
+    const isWhole = (value: string) =>
+      body.equals(Buffer.alloc(this.#sizes.get(value) ?? 0, value)) &&
+      headers.etag === `"${this.#etags.get(value)}"`
+    if (value !== null && !isWhole(value))
+      this.#fail(`nobody has written these ${body.length} bytes of ${key}`)
+    this.history.push({ calledAt, answeredAt: this.#nodes.clock.mono(), seen: { [key]: value }, written: {} })
+    this.#known.set(key, value)
+    this.counts.read++
+  }
+
+  /** Returns status 599 if the connection fails or nothing arrives. Some responses are read slowly. */
+  async #send(
+    line: string,
+    body: string | Buffer = '',
+    headers: SentHeaders = {},
+    node = this.#pick(this.#nodes.all),
+  ) {
+    const address = s3AddressOf(node.id)
+    const port = new PortClient(this.#simulation.network.host('127.0.0.1'), address, 65_536)
+    const own = { ':authority': `${address.host}:${address.port}`, 'content-length': `${body.length}` }
+    const fetch = async () => {
+      const exchange = await port.open(line.replace(' ', ` /${BUCKET}`), { ...own, ...headers })
+      void exchange.write(Buffer.from(body), true)
+      if (line.startsWith('GET') && this.#random.below(4) === 0) await this.#pause(2_500)
+      return exchange.whole()
+    }
+    const lost = { status: 599, headers: {}, body: Buffer.from('no answer') }
+    const late = pause(this.#nodes.clock, PATIENCE_MS).then(() => lost)
+    const answer: Answer = await Promise.race([fetch().catch(() => lost), late])
+    void port.close()
+    const isWrong = /^(InternalError|NoSuchBucket)$/.test(textsOf(answer, 'Code')[0] ?? '')
+    if (isWrong || [400, 403, 501].includes(answer.status))
+      this.#fail(`node ${node.id} has answered ${line} with ${answer.body}`)
+    return answer
+  }
+
+  /** Repeats a request until it has succeeded. */
+  async #insist(line: string, body = ''): Promise<Answer> {
+    for (let count = 0; ; count++, await this.#pause(1_000)) {
+      const answer = await this.#send(line, body)
+      if (answer.status < 500) return answer
+      if (count === 30) this.#fail(`${line} still fails: ${answer.body}`)
+    }
+  }
+
+  /** The events are one order of the changes, which has each acknowledged one once, and ends as the bucket. */
+  async #checkEvents(): Promise<void> {
+    const records = await readAll(await this.#stage.connect('events'), EVENTS, 1)
+    const events = records.map(({ value }) => JSON.parse(String(value)).Records[0])
+    const ids = events.map(event => event.responseElements['x-amz-request-id'])
+    const objects: { key: string; eTag?: string; sequencer: string }[] = events.map(({ s3 }) => s3.object)
+    this.counts.events = events.length
+    if (new Set(ids).size < ids.length) this.#fail('a request has two events')
+    if (objects.some((one, at) => at > 0 && one.sequencer <= objects[at - 1]!.sequencer))
+      this.#fail('the events are out of order')
+    for (const id of this.#created) if (!ids.includes(id)) this.#fail(`request ${id} has no event`)
+    for (const [key, value] of this.#known)
+      if (objects.findLast(one => one.key === key)?.eTag !== this.#etags.get(value!))
+        this.#fail(`the last event of ${key} is not that of ${value}`)
+  }
+
+  /** Returns a difference between the indexes, or a record whose letter is in a class such as `^s`. */
+  async #findRecord(letters: string): Promise<string | undefined> {
+    if (this.#nodes.all.some(({ broker }) => !broker)) return 'a node has not started'
+    const nodes = this.#nodes.all.filter(({ broker }) => bucketPartitionOf(broker, BUCKET))
+    const read = ({ broker }: ClusterNode) => recordsOf(broker!, BUCKET).catch(error => [`${error}`])
+    const indexes = await Promise.all(nodes.map(read))
+    const all = [...new Set(indexes.flat())]
+    const lacked = all.find(line => indexes.some(index => !index.includes(line)))
+    if (lacked) return `only some indexes have ${lacked}`
+    const found = all.find(line => RegExp(`^[${letters}]`).test(line))
+    return found && `the bucket still has ${found}`
+  }
+
+  #findLargeLog(): string | undefined {
+    const sizes = this.#nodes.all.map(({ broker }) => bucketPartitionOf(broker, BUCKET)?.log.sizeBytes ?? 0)
+    return Math.max(...sizes) > EMPTY_BYTES_MAX
+      ? `the logs of the empty bucket have ${sizes} bytes`
+      : undefined
+  }
+
+  #loseIndex(): void {
+    const node = this.#pick(this.#nodes.all.filter(({ broker }) => bucketPartitionOf(broker, BUCKET)))
+    if (!node) return
+    this.#simulation.note(`node ${node.id} loses its index`)
+    this.#nodes.stop([node], true, 50)
+    for (const root of DIRECTORIES) node.host.loseFolder(`${root}/${BLOBS_ENGINE_FOLDER}`)
+  }
+
+  #pick<T>(all: readonly T[]): T {
+    return all[this.#random.below(all.length || 1)]!
+  }
+
+  #pause(msMax: number): Promise<void> {
+    return pause(this.#nodes.clock, this.#random.below(msMax))
+  }
+}
