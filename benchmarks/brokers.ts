@@ -38,6 +38,8 @@ export interface Recipe {
   flags?: readonly string[]
   /** Additional options for Node. */
   nodeFlags?: readonly string[]
+  /** Further options for Node on one node. */
+  nodeFlagsOf?: (nodeId: number) => readonly string[]
   /** Whether clients connect with TLS. */
   hasTls?: boolean
   /** A further listener, such as `LOGIN://127.0.0.1:9093`. */
@@ -214,7 +216,8 @@ async function loggerhead(place: Place, places: readonly Place[], recipe: Recipe
   }
   const set = Object.entries(settings).flatMap(([name, value]) => ['--set', `${name}=${value}`])
   const command = [commandIn(dirname(dirname(place.dataFolder))), 'start', '--data', place.dataFolder]
-  return [node, [...(recipe.nodeFlags ?? []), ...command, ...(recipe.flags ?? []), ...set]]
+  const nodeFlags = [...(recipe.nodeFlags ?? []), ...(recipe.nodeFlagsOf?.(place.id) ?? [])]
+  return [node, [...nodeFlags, ...command, ...(recipe.flags ?? []), ...set]]
 }
 
 async function kafka(place: Place, places: readonly Place[], recipe: Recipe): Promise<Command> {

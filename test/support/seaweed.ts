@@ -21,9 +21,8 @@ const reader = { accessKeyId: 'reader', secretAccessKey: 'secret-of-the-reader' 
 
 export type Seaweed = Awaited<ReturnType<typeof startSeaweed>>
 
-/** Starts a store that demands signatures and has one empty bucket. Its folder is made inside `parent`. */
-export async function startSeaweed(parent = tmpdir()) {
-  const folder = mkdtempSync(join(parent, 'loggerhead-seaweed-'))
+/** Returns the arguments of `weed` for a store that demands signatures. It must run in `folder`. */
+export async function prepareSeaweed(folder: string) {
   const identityOf = ({ accessKeyId, secretAccessKey }: typeof reader, actions: string[]) => ({
     name: accessKeyId,
     credentials: [{ accessKey: accessKeyId, secretKey: secretAccessKey }],
@@ -40,8 +39,16 @@ export async function startSeaweed(parent = tmpdir()) {
     ...['-filer.localSocket=filer.sock', '-s3.localSocket=s3.sock'],
     ...parts.flatMap((part, at) => [`-${part}.port=${ports[at]}`, `-${part}.port.grpc=${ports[at + 4]}`]),
   ]
+  const sockets = parts.map((part, at) => `/tmp/seaweedfs-${part}-grpc-${ports[at + 4]}.sock`)
+  return { args: ['server', ...flags], port: ports[0]!, credentials, sockets }
+}
+
+/** Starts a store that has one empty bucket. Its folder is made inside `parent`. */
+export async function startSeaweed(parent = tmpdir()) {
+  const folder = mkdtempSync(join(parent, 'loggerhead-seaweed-'))
+  const { args, port, sockets } = await prepareSeaweed(folder)
   const log = join(folder, 'log')
-  const child = spawn('weed', ['server', ...flags], {
+  const child = spawn('weed', args, {
     cwd: folder,
     stdio: ['ignore', 'ignore', openSync(log, 'w')],
   })
@@ -49,10 +56,9 @@ export async function startSeaweed(parent = tmpdir()) {
   const stop = async () => {
     child.kill('SIGKILL')
     await ended
-    const sockets = parts.map((part, at) => `/tmp/seaweedfs-${part}-grpc-${ports[at + 4]}.sock`)
     for (const path of [folder, ...sockets]) rmSync(path, { recursive: true, force: true })
   }
-  const endpoint = `http://127.0.0.1:${ports[0]}`
+  const endpoint = `http://127.0.0.1:${port}`
   try {
     await createBucket(endpoint, () => child.exitCode === null)
   } catch (cause) {
