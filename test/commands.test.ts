@@ -224,6 +224,7 @@ function shell(command: string, target: Ready | undefined = broker): ChildProces
     .replace('localhost:9092', `localhost:${listener?.port}`)
     .replace('localhost:9644', `localhost:${http?.port}`)
     .replace('localhost:8081', `${registry}`)
+    .replace('localhost:9000', 'localhost:0')
     .replace('--port 19092', '--port 0')
     .replace('--nodes 3', '--nodes 3 --port 0')
     .replaceAll(/\/(?:var\/lib|backups)\//g, `${folder}/`)

@@ -39,6 +39,26 @@ test.each([
   }
 })
 
+test.each([true, false])('no event of a bucket outlives a reset (keepClients: %s)', async keepClients => {
+  const config = { 'offsets.topic.num.partitions': 1, 'transaction.state.log.num.partitions': 1 }
+  await using broker = await createBroker({ buckets, topics: ['uploaded'], config })
+  const s3 = clientOf(broker)
+  const QueueConfigurations = [
+    { QueueArn: 'arn:loggerhead:kafka:::uploaded', Events: ['s3:ObjectCreated:*' as const] },
+  ]
+  for (const Key of ['old', 'new']) {
+    await broker.reset({ keepClients })
+    await s3.putBucketNotificationConfiguration({
+      Bucket,
+      NotificationConfiguration: { QueueConfigurations },
+    })
+    await s3.putObject({ Bucket, Key, Body: 'tea' })
+  }
+  await expect
+    .poll(() => broker.records('uploaded'), { timeout: 10_000 })
+    .toMatchObject([{ key: 'uploads/new' }])
+})
+
 test('a broker of a cluster starts again on its port for S3', async () => {
   await using cluster = await createCluster({ buckets })
   const s3 = clientOf(cluster.node(2))

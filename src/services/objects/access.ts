@@ -9,6 +9,7 @@ import { ERRORS, type ErrorCode, isS3Error } from './state/errors.ts'
 import type { Bucket } from './state/machine.ts'
 import { readContent } from './store/blob-reader.ts'
 import { createBucket, requireBucket, requireBucketName } from './store/buckets.ts'
+import { awaitEvents } from './store/relay.ts'
 
 export function accessFor({ host, buckets }: S3Context, { principal, request }: ObjectCaller): ObjectAccess {
   if (principal.proof === 'none' && !keyLookupFor(host, request).isOpen)
@@ -75,7 +76,7 @@ function asHttpError(error: unknown): never {
   throw refusal(ERRORS[error.code as ErrorCode][0], error.code, error.message)
 }
 
-export function controlOf({ buckets }: S3Context): BucketControl {
+export function controlOf({ buckets, host }: S3Context): BucketControl {
   return {
     async create(names) {
       for (const name of names)
@@ -91,6 +92,8 @@ export function controlOf({ buckets }: S3Context): BucketControl {
     async empty() {
       for (const bucket of await buckets.list())
         try {
+          // An event that is on its way would reach its topic in the next test.
+          await awaitEvents(bucket, host.clock)
           while (!(await bucket.write('clear', {})).isEmpty);
         } catch (error) {
           if (!(error instanceof Refusal) && (await buckets.find(bucket.name, true))) throw error // or it is deleted

@@ -5,6 +5,7 @@
 import type { Transaction } from '../../../blob-log/blob-log.ts'
 import { prefixRange } from '../../../storage/engine/prefix-range.ts'
 import { type BlobGarbage, deleteBlob } from './blobs.ts'
+import { forgetEvents } from './events.ts'
 import {
   chunkKey,
   getValue,
@@ -94,7 +95,11 @@ async function sweepParts(transaction: Transaction, id: string, { fromPart }: Up
  */
 export async function clear(transaction: Transaction, _: object): Promise<{ isEmpty: boolean }> {
   let room = 1_000
-  for (const letter of 'cvnupmfwrged') {
+  if ((await transaction.scan(rangeOf('e'), 1)).length > 0) {
+    await forgetEvents(transaction, { upTo: Number.MAX_SAFE_INTEGER - 1, max: room })
+    return { isEmpty: false }
+  }
+  for (const letter of 'cvnupmfwrgd') {
     const entries = await transaction.scan(rangeOf(letter as Letter), room)
     for (const { key } of entries) transaction.delete(key)
     room -= entries.length
