@@ -36,6 +36,7 @@ const SLOW_FILES = [
   'src/cli/commands/cluster/balance.test.ts',
   'src/services/console/records/records.test.ts',
   'src/embedded/remote/remote-brokers.test.ts',
+  'src/services/objects/store/relay.test.ts',
   'test/browser/pages.test.ts',
   'test/browser/records.test.ts',
   'test/browser/keys.test.ts',

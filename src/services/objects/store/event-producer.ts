@@ -51,13 +51,14 @@ export class EventProducer {
   async deliver({ events, owner }: Page, { rules }: Notifications): Promise<number> {
     const { topic: group, id, name } = this.#bucket
     const producer = this.#producer!
-    const topics = new Set<string>()
+    // Otherwise each attempt would leave aborted records in the other topics while one is missing.
+    const used = rules.filter(rule => events.some(event => matches(rule, event)))
+    for (const topic of new Set(used.map(rule => rule.topic)))
+      await requireNamedTopic(this.#client, topic, false)
     let [position, count] = [this.#position, 0]
     for (const event of events) {
       if (event.sequence <= position || count >= RECORDS_MAX) continue
-      for (const { id: ruleId, topic } of rules.filter(rule => matches(rule, event))) {
-        if (!topics.has(topic)) await requireNamedTopic(this.#client, topic, false)
-        topics.add(topic)
+      for (const { id: ruleId, topic } of used.filter(rule => matches(rule, event))) {
         const value = Buffer.from(JSON.stringify({ Records: [recordOf(event, ruleId, name, owner)] }))
         const key = Buffer.from(`${name}/${event.key}`)
         // With the time of a late event, retention could delete it before anybody has read it.

@@ -97,7 +97,7 @@ test('events wait for a deleted topic, show in the metrics, and end with their r
     expect((await s3('DELETE /photos')).status).toBe(204)
   }))
 
-test('each change has one event, although the leader loses its power at every step of a delivery', () =>
+test('each change has one event, although the leader dies or is cut off at every step of a delivery', () =>
   playS3(
     async (s3, scene) => {
       const { cluster } = scene
@@ -113,9 +113,14 @@ test('each change has one event, although the leader loses its power at every st
         const leader = cluster.leadersOf('__bucket.photos', 1)[0]!
         await s3('PUT /photos/b')
         await cluster.pause(delayMs)
-        cluster.hosts.get(leader)!.cutPower()
+        const { network } = cluster.simulation
+        const dies = delayMs % 8 === 0
+        if (dies) cluster.hosts.get(leader)!.cutPower()
+        else
+          for (const id of cluster.nodes) if (id !== leader) network.cut(`broker-${leader}`, `broker-${id}`)
         await cluster.pause(5_000)
-        await cluster.start(leader)
+        if (dies) await cluster.start(leader)
+        else network.heal()
         await cluster.pause(3_000)
       }
       await cluster.pause(45_000)
