@@ -181,6 +181,14 @@ test('fixed limits have the values of the source', () => {
     ],
     'unknown tagged fields in one place of a request': ['src/protocol/reader.ts', 'UNKNOWN_TAGS_MAX = 64'],
     'client quotas': ['src/cluster/controller/client-quota-alteration.ts', 'CLIENT_QUOTAS_MAX = 10_000'],
+    'rules for the notifications of a bucket': [
+      'src/services/objects/s3/operations/notifications.ts',
+      'RULES_MAX = 100',
+    ],
+    'undelivered notifications of a bucket': [
+      'src/services/objects/state/events.ts',
+      'WAITING_MAX = 100_000',
+    ],
     'access rules': ['src/cluster/controller/acl-alteration.ts', 'ACLS_MAX = 10_000'],
     'bytes in an access rule': ['src/cluster/controller/acl-alteration.ts', 'ACL_BYTES_MAX = 2_000'],
     'bytes in all access rules': ['src/cluster/controller/acl-alteration.ts', 'ALL_BYTES_MAX = 2_000_000'],

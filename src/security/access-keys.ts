@@ -18,12 +18,12 @@ export interface AccessKey {
   readonly createdAt: number
   /**
    * Random bytes that stand in for the setting, in a cluster without it. Such a key counts only while there
-   * are neither logins nor access rules: then a reader of the metadata learns nothing that gives it rights.
+   * are neither logins nor access rules: then a reader of the metadata gains no rights by it.
    */
   readonly seed: Buffer | null
 }
 
-/** Returns 40 characters, as Amazon's secrets have. No token has an id with a space, so none has this secret. */
+/** Returns 40 characters, as Amazon's secrets have. No token has this secret, because no id has a space. */
 export function secretOfKey(accessKeyId: string, master: Uint8Array): string {
   return hmac('sha256', master, `access key ${accessKeyId}`).toString('hex', 0, 20)
 }

@@ -200,7 +200,7 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
   authorize(principal: Principal, operation: number, resource: { type: number; name: string }): boolean
   /** Like `authorize`, but logs nothing. What a list hides from its reader is no refusal. */
   allows(principal: Principal, operation: number, resource: { type: number; name: string }): boolean
-  /** Like `authorize` for the topic of a blob log, which Kafka's clients cannot use whatever the rules say. */
+  /** Like `authorize` for the topic of a blob log, where the rules count only for its service. */
   authorizeBlobLog(principal: Principal, operation: number, topic: string, isQuiet: boolean): boolean
   /** The access keys of the S3 API. */
   readonly accessKeys: {

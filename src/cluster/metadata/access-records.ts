@@ -134,7 +134,7 @@ export function decodeAccessChange(
 }
 
 /**
- * Adds the removal of the access keys of each user whom the changes delete. Whoever deletes a user also
+ * Adds the removal of the access keys of each user whom the changes delete. The deletion of a user always
  * removes its roles in the store, so that change is the sign.
  */
 export function withKeysOfDeleted(

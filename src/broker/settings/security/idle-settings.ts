@@ -32,7 +32,7 @@ export function findIdleUsers(settings: NodeSettings): string | undefined {
   return `loggerhead.users (${origin}): no listener asks for a login, so everyone could connect without one; ${USE_SASL}, as in ${example}`
 }
 
-/** Returns a message if the S3 API is served with only one half of its fixed key. The broker must not start. */
+/** Returns a message if the S3 API is served with half of its fixed key. The broker must not start. */
 export function findHalfKey(given: NodeSettings['given']): string[] {
   const names = ['loggerhead.s3.access.key', 'loggerhead.s3.secret.key']
   const [half, other] = names.flatMap(name => (given.get(name)?.text ? given.get(name)! : []))

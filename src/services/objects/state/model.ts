@@ -82,7 +82,7 @@ export interface NotificationRule {
 
 export interface Notifications {
   readonly rules: readonly NotificationRule[]
-  /** Who has set the rules. The relay has its rights. */
+  /** The user who has set the rules. The relay has its rights. */
   readonly principal: { readonly user: string; readonly host: string; readonly proof?: 'password' | 'none' }
 }
 

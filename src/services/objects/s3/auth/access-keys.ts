@@ -5,11 +5,12 @@
  * its last key is deleted.
  */
 import type { HttpRequest } from '../../../../base/http.ts'
-import { canonicalIp } from '../../../../base/ip-address.ts'
-import { isLoopback } from '../../../../broker/settings/listeners.ts'
-import type { S3Context } from '../operation.ts'
+import { canonicalIp, isLoopbackIp } from '../../../../base/ip-address.ts'
+import type { ServiceHost } from '../../../service.ts'
 
-type Host = S3Context['host']
+interface Host extends Pick<ServiceHost, 'accessKeys'> {
+  readonly settings: { value(name: `loggerhead.s3.${'access' | 'secret'}.key`): unknown }
+}
 
 export interface KeyLookup {
   /** Whether the client is ANONYMOUS with any key, or with none, and may do everything. */
@@ -28,14 +29,14 @@ export function needsKeys({ settings, accessKeys }: Host): boolean {
 export function keyLookupFor(host: Host, request: Pick<HttpRequest, 'clientHost' | 'header'>): KeyLookup {
   const { settings, accessKeys } = host
   const isLocal = () =>
-    isLoopback(canonicalIp(request.clientHost) ?? request.clientHost) &&
+    isLoopbackIp(canonicalIp(request.clientHost) ?? '') &&
     PROXY_HEADERS.every(name => request.header(name) === undefined)
   return {
     isOpen: !needsKeys(host) && isLocal(),
     find(accessKeyId) {
       const secret = settings.value('loggerhead.s3.secret.key')
       const isFixed = secret && accessKeyId === settings.value('loggerhead.s3.access.key')
-      return isFixed ? { user: accessKeyId, secret } : accessKeys.find(accessKeyId)
+      return isFixed ? { user: accessKeyId, secret: String(secret) } : accessKeys.find(accessKeyId)
     },
   }
 }

@@ -5,7 +5,6 @@
  */
 import { CLUSTER_NAME, Operation, ResourceType } from '../../../../security/acl.ts'
 import type { Principal } from '../../../../security/authorizer.ts'
-import { objectStore } from '../../definition.ts'
 import type { Right, S3Context } from '../operation.ts'
 
 const CLUSTER = { type: ResourceType.CLUSTER, name: CLUSTER_NAME }
@@ -20,5 +19,5 @@ export function allows(
 ): boolean {
   // As for topics, the right to create on the cluster covers all names.
   if (right === 'CREATE' && host.allows(principal, Operation.CREATE, CLUSTER)) return true
-  return host.authorizeBlobLog(principal, Operation[right], objectStore.blobLog.prefix + bucketName, isQuiet)
+  return host.authorizeBlobLog(principal, Operation[right], `__bucket.${bucketName}`, isQuiet)
 }
