@@ -51,7 +51,10 @@ export function planCollection<Segment extends WeighedSegment>(
   segments: readonly Segment[],
   limits: PlanLimits,
 ): GarbagePlan<Segment> | undefined {
-  const groups = runsOf(segments, limits).flatMap(run => groupsOf(run, limits))
+  // A merge needs room for the live records of all its segments, before it frees any of them.
+  const groups = limits.isDiskFull
+    ? segments.filter(segment => isWorthRewriting(segment, limits)).map(segment => [segment])
+    : runsOf(segments, limits).flatMap(run => groupsOf(run, limits))
   // Wholly dead segments go first, because they need no room.
   groups.sort((a, b) => sumOf(a, restOf) - sumOf(b, restOf))
   if (groups.length > 0) return { groups, isFullPass: false }

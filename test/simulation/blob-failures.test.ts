@@ -122,6 +122,28 @@ class Scene {
   }
 }
 
+test('of two large PUTs with If-None-Match, one fails, although the key was free when both began', () =>
+  playS3(async s3 => {
+    await s3('PUT /photos')
+    const put = () => s3('PUT /photos/a', { body: Buffer.alloc(MIB), headers: { 'if-none-match': '*' } })
+    expect((await Promise.all([put(), put()])).map(({ status }) => status).sort()).toEqual([200, 412])
+  }))
+
+test('a tombstone stays while an earlier segment has its key, so a rebuilt index equals the old one', () =>
+  Scene.play(1, async scene => {
+    const bucket = await scene.bucket()
+    await scene.put(bucket, 'small', 1)
+    await scene.put(bucket, 'large', MIB)
+    await scene.churn(bucket)
+    await bucket.write('deleteObject', { key: 'small', cause })
+    await scene.churn(bucket)
+    await scene.shrinks(1, 1.1 * MIB)
+    const records = await recordsOf(scene.broker(1), 'b')
+    await scene.restartWithoutIndex(1)
+    expect(await outcomeOf(scene.get(await scene.bucket(1), 'small'))).toBe('NoSuchKey')
+    expect(await recordsOf(scene.broker(1), 'b')).toEqual(records)
+  }))
+
 test.each([
   ['the leader', 1, 'it closes'],
   ['the leader', 1, 'an hour has passed'],
@@ -131,11 +153,11 @@ test.each([
   Scene.play(brokers, async scene => {
     const { cluster, leader } = scene
     const bucket = await scene.bucket(cluster.nodes.find(nodeId => !scene.partition(nodeId)))
-    await scene.put(bucket, 'a', 9 * MIB)
+    await scene.put(bucket, 'a', 2 * MIB)
     const reader = await bucket.open()
     await bucket.write('deleteObject', { key: 'a', cause })
     await cluster.pause(30_000)
-    expect(await scene.get(reader, 'a')).toBe(9 * MIB)
+    expect(await scene.get(reader, 'a')).toBe(2 * MIB)
     if (end === 'it closes') reader.close()
     else if (end === 'an hour has passed') cluster.simulation.schedule.skip(3_600_000)
     else await scene.leaveRoom(leader, 2 * MIB)
@@ -169,21 +191,6 @@ test('a follower that catches up over a compacted value does not show the one be
     )
     answer.resolve(readIndex)
     expect((await reading).version.content.size).toBe(2)
-  }))
-
-test('a tombstone stays while an earlier segment has its key, so a rebuilt index equals the old one', () =>
-  Scene.play(1, async scene => {
-    const bucket = await scene.bucket()
-    await scene.put(bucket, 'small', 1)
-    await scene.put(bucket, 'large', MIB)
-    await scene.churn(bucket)
-    await bucket.write('deleteObject', { key: 'small', cause })
-    await scene.churn(bucket)
-    await scene.shrinks(1, 1.1 * MIB)
-    const records = await recordsOf(scene.broker(1), 'b')
-    await scene.restartWithoutIndex(1)
-    expect(await outcomeOf(scene.get(await scene.bucket(1), 'small'))).toBe('NoSuchKey')
-    expect(await recordsOf(scene.broker(1), 'b')).toEqual(records)
   }))
 
 test('tombstones stay until an absent follower has them, and go then', () =>
@@ -317,13 +324,6 @@ test.each([
       expect(await outcomeOf(held)).toBe(outcome)
     }),
 )
-
-test('of two large PUTs with If-None-Match, one fails, although the key was free when both began', () =>
-  playS3(async s3 => {
-    await s3('PUT /photos')
-    const put = () => s3('PUT /photos/a', { body: Buffer.alloc(MIB), headers: { 'if-none-match': '*' } })
-    expect((await Promise.all([put(), put()])).map(({ status }) => status).sort()).toEqual([200, 412])
-  }))
 
 test("buckets wait for their feature level, and the level for a user's topic with their prefix", () =>
   Scene.play(
