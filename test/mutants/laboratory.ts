@@ -134,6 +134,7 @@ const CONSOLE = [
   'src/server/sessions.test.ts',
 ]
 const TIERS = ['src/storage/remote', 'src/cluster/tier', 'src/broker/tiering']
+const BLOB_FAILURES = ['test/simulation/blob-failures.test.ts']
 const REGION_RULES = ['src/kv/regions/rules.test.ts']
 
 /**
@@ -204,6 +205,10 @@ const testsByFolder = {
   'src/services/bus/http/stream': ['stream', 'stream-entries'].map(
     name => `src/services/bus/http/${name}.test.ts`,
   ),
+  'src/blob-log/': BLOB_FAILURES,
+  'src/services/objects/s3/operations/': BLOB_FAILURES,
+  'src/services/objects/s3/payload/': ['src/services/objects/s3/payload'],
+  'src/services/objects/state/': ['src/services/objects/state/machine.test.ts'],
   'src/server/': CONSOLE,
   'src/security/signed-login.ts': CONSOLE,
   'src/client/records/': ['src/client/records/work.test.ts'],

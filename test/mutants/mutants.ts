@@ -8,6 +8,7 @@ import { kvMutants } from './kv-mutants.ts'
 import { logMutants } from './log-mutants.ts'
 import { lsmMutants } from './lsm-mutants.ts'
 import type { Mutant } from './mutant.ts'
+import { objectMutants } from './object-mutants.ts'
 import { queueMutants } from './queue-mutants.ts'
 import { raftMutants } from './raft-mutants.ts'
 import { regionMutants } from './region-mutants.ts'
@@ -26,6 +27,7 @@ export const mutants: readonly Mutant[] = [
   ...clusterMutants,
   ...repairMutants,
   ...tierMutants,
+  ...objectMutants,
   ...groupMutants,
   ...queueMutants,
   ...registryMutants,
