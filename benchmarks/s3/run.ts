@@ -1,8 +1,8 @@
 /**
  * `npm run bench -- s3`: compares the object store with MinIO, SeaweedFS, Garage and moto.
  *
- * A figure is the median of its rounds, and a ratio that of the rounds' ratios. Each row has new servers. A row
- * that cannot be measured says why, and the next one goes on.
+ * A figure is the median of its rounds, and a ratio that of the rounds' ratios. Each row has new servers. A
+ * row that cannot be measured says why, and the next one goes on.
  */
 import { mkdtemp, rm, statfs } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
