@@ -83,7 +83,7 @@ test('inside these folders too, a folder imports only from those below it', () =
     'src/kv': [['.'], ['mvcc'], ['machine'], ['region'], ['regions'], ['server'], ['access', 'backup']],
     'src/services/etcd': [['grpc'], ['http'], ['.']],
     'src/services/registry': [['state'], ['log'], ['http'], ['.']],
-    'src/services/objects': [['state'], ['store'], ['s3'], ['.']],
+    'src/services/objects': [['state'], ['store'], ['s3']],
     'src/services/bus': [['events'], ['core'], ['proxy', 'http', 'state'], ['push', 'mirror']],
     'src/broker': [
       ['settings'],

@@ -181,6 +181,10 @@ test('fixed limits have the values of the source', () => {
     ],
     'unknown tagged fields in one place of a request': ['src/protocol/reader.ts', 'UNKNOWN_TAGS_MAX = 64'],
     'client quotas': ['src/cluster/controller/client-quota-alteration.ts', 'CLIENT_QUOTAS_MAX = 10_000'],
+    'time in which a majority must store a change of a bucket': [
+      'src/blob-log/command-runner.ts',
+      'TIMEOUT_MS = 10_000',
+    ],
     'rules for the notifications of a bucket': [
       'src/services/objects/s3/operations/notifications.ts',
       'RULES_MAX = 100',

@@ -1,6 +1,6 @@
 /**
- * Defines a blob log: a replicated map from keys to values that may be as large as a disk. It is one compacted
- * partition, and an index in an engine (the idea of Bitcask, under Raft). A bucket is a blob log.
+ * Defines a blob log: a replicated map from keys to values that may be as large as a disk. It is one
+ * compacted partition, and an index in an engine (the idea of Bitcask, under Raft). A bucket is a blob log.
  * docs/internals/blob-log.md follows a write and a deletion through its parts.
  *
  *     write(command) ─► leader: command(transaction) ─► one batch ─► majority ─► index on each replica

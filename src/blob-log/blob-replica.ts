@@ -2,8 +2,9 @@
  * One broker's replica of a blob log. It keeps the index up to date, opens views on any replica, and runs
  * commands on the leader. There is no checkpoint and no transfer of state: a new replica copies the log.
  *
- * Invariant: a view is opened at a read index that was asked for after the last hole. In a hole, the leader has
- * compacted away a record whose successor is still to come. Until that is applied, the key has an old value.
+ * Invariant: a view is opened at a read index that was asked for after the last hole. In a hole, the leader
+ * has compacted away a record whose successor is still to come. Until that is applied, the key has an old
+ * value.
  */
 import type { Clock, TurnBudget } from '../base/clock.ts'
 import type { Subscribers } from '../base/subscribers.ts'

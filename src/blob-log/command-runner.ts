@@ -112,8 +112,6 @@ export class CommandRunner {
     const { records, nowMs: timestamp } = transaction
     if (records.size === 0) return { outcome, records, committed: this.#confirm(term, end) }
     const batch = buildBatch(Array.from(records.values(), ({ key, value }) => ({ key, value, timestamp })))
-    // Without this, no deletion could free a disk that another program has filled.
-    if (!partition.replica.isReplicated) partition.log.ignoreFullDisk()
     const appended = await partition.appendAt(batch, term, end)
     if (!appended) throw new KafkaError('NOT_COORDINATOR')
     room.noteWritten(batch.length)

@@ -1,7 +1,7 @@
 /**
- * Frees the space of dead records in one replica of a blob log. The cleaner gives it its turns, and
- * `garbage-plan` chooses the segments. A record lives if a snapshot of the index points at it. Rewriting keeps
- * all offsets, so it changes no pointer.
+ * Frees the space of dead records in one replica of a blob log. It works in the cleaner's turns, and
+ * `garbage-plan` chooses the segments. A record lives if a snapshot of the index points at it. Rewriting
+ * keeps all offsets, so it changes no pointer.
  *
  * Invariants:
  * - The snapshot is synced. So the index that a crash leaves behind points at no removed record either.
@@ -22,6 +22,11 @@ import type { Room } from './command-runner.ts'
 import { type GarbagePlan, isWorthRewriting, planCollection } from './garbage-plan.ts'
 import type { OpenViews } from './open-views.ts'
 
+/**
+ * Size of the records that a full disk still takes. Only tombstones can free it, if another program has
+ * filled it.
+ */
+const SPARE_BYTES = 16 << 20
 const LOOK_MS = 1_000
 /** The active segment rolls if it is half dead, by at least this share of a full one, and idle this long. */
 const ROLL_SHARE = 1 / 256
@@ -49,7 +54,7 @@ type Weighed = ReturnType<GarbageCollector['weigh']>
 
 export class GarbageCollector implements Collector {
   readonly #options: GarbageCollectorOptions
-  /** What a rewritten segment has beyond its live records: headers of batches, and tombstones. */
+  /** The bytes of a rewritten segment beyond its live records: headers of batches, and tombstones. */
   readonly #residues = new WeakMap<Segment, { bytes: number; tombstoneBytes: number }>()
   #mark: Mark | undefined
   #collecting: Promise<unknown> | undefined
@@ -61,6 +66,7 @@ export class GarbageCollector implements Collector {
     this.#options = options
     this.#changedAt = options.clock.mono()
     options.cleaner.collectors.set(options.partition.log.folder, this)
+    options.partition.log.spareBytes = SPARE_BYTES
   }
 
   /** Called when records were applied. The cleaner need not wait for its next round if they free much. */
@@ -82,6 +88,7 @@ export class GarbageCollector implements Collector {
   async prepare(log: PartitionLog, untouchableFrom: number): Promise<Collect | undefined> {
     const { partition, index, views } = this.#options
     if (log !== partition.log) return undefined
+    if (!this.#options.room.isFull()) log.spareBytes = SPARE_BYTES
     if (this.#isRollDue(log)) {
       await log.rollEarly()
       this.#lookSoon()
@@ -143,6 +150,10 @@ export class GarbageCollector implements Collector {
         result.bytesBefore += segments.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
         result.bytesAfter += rewritten.sizeBytes
       }
+      log.spareBytes = Math.min(
+        SPARE_BYTES,
+        log.spareBytes + Math.max(0, result.bytesBefore - result.bytesAfter),
+      )
       return result
     } catch (error) {
       return this.#rethrow(error)

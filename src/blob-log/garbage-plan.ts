@@ -1,10 +1,12 @@
 /**
- * Decides which segments of a blob log to rewrite. Kafka's dirty ratio would never fire for the few tombstones
- * of a large object, and would then rewrite the whole log. This plan picks the segments that are half dead. So
- * the log takes at most twice its live bytes, and each byte that is freed costs at most one that is copied.
+ * Decides which segments of a blob log to rewrite. Kafka's dirty ratio would never fire for the few
+ * tombstones of a large object, and would then rewrite the whole log. This plan picks the segments that are
+ * half dead. So the log takes at most twice its live bytes, and each byte that is freed costs at most one
+ * that is copied.
  *
  * A tombstone must stay while an earlier segment may have a record of its key. So tombstones go only in a
- * full pass, which rewrites all segments from the first one on. It runs when they take a twentieth of the log.
+ * full pass, which rewrites all segments from the first one on. It runs when they take a twentieth of the
+ * log.
  *
  * The counters are estimates. They guide the plan, and no record's life depends on them.
  */

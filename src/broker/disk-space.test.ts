@@ -139,7 +139,7 @@ test('the broker’s own records may use all but an eighth of the reserve, and e
   expect(environment.full).toMatch(/bytes left/)
   const append = () => one.log.append(Buffer.alloc(0), 0)
   expect(append).toThrow(/bytes left/)
-  one.log.ignoreFullDisk()
+  one.log.spareBytes = Infinity
   expect(append).not.toThrow(/bytes left/)
   await free(10 * GIB)
   expect(environment.full).toBeUndefined()

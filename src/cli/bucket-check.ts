@@ -12,7 +12,7 @@ import { temporaryFolder } from '../base/node/terminal/temporary-folder.ts'
 import { readRecords } from '../protocol/record.ts'
 import { isControl } from '../protocol/record-batch.ts'
 import { objectStore } from '../services/objects/definition.ts'
-import { chunkKey, hasLetter, idKey, nameOf, parseValue, rangeOf } from '../services/objects/state/keys.ts'
+import { chunkKey, hasLetter, idKey, nameOf, parseJson, rangeOf } from '../services/objects/state/keys.ts'
 import { extentsOf } from '../services/objects/state/manifest.ts'
 import { type Content, chunkCountOf, type Version, versionIdOf } from '../services/objects/state/model.ts'
 import { openEngine } from '../storage/directory/engine-folder.ts'
@@ -66,7 +66,7 @@ function operationOf(key: Buffer, value: Buffer | null): Operation {
 async function* brokenIn(index: KeyValueEngine): AsyncGenerator<string> {
   for (const letter of ['c', 'v'] as const)
     for await (const { key, value } of index.scan(rangeOf(letter))) {
-      const version = parseValue<Version>(value)
+      const version = parseJson<Version>(value)
       const lack = version.content && (await lackOf(version.content, index))
       const which = version.hasId || letter === 'v' ? ` (version ${versionIdOf(version)})` : ''
       if (lack) yield `the object ${JSON.stringify(nameOf(key))}${which} lacks ${lack}`

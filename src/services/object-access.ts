@@ -45,7 +45,7 @@ export interface DescribedObject extends ListedObject {
   readonly tags: readonly (readonly [key: string, value: string])[]
 }
 
-/** What the program that embeds a broker does with its buckets. It needs no rights. */
+/** The buckets, for the program that embeds a broker. It needs no rights. */
 export interface BucketControl {
   /** Creates those that do not exist. Throws a `TypeError` for an invalid name. */
   create(names: readonly string[]): Promise<void>

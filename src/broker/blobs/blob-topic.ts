@@ -1,4 +1,6 @@
-/** Describes the topics of one kind of blob logs. Every start loads this file, and no other of this folder. */
+/**
+ * Describes the topics of one kind of blob logs. Every start loads this file, and no other of this folder.
+ */
 import type { InternalTopic } from '../internal-topics/internal-topic.ts'
 
 export function blobTopicOf(

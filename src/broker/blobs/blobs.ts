@@ -1,9 +1,9 @@
 /**
- * The blob logs on one broker. This opens the replicas that the broker has, carries calls between brokers, and
- * gives each service its `BlobLogs`. It is loaded with the first of them.
+ * The blob logs on one broker. This opens the replicas that the broker has, carries calls between brokers,
+ * and has the `BlobLogs` of each service. It is loaded with the first of them.
  *
  * Invariant: few bytes of calls are on their way to a broker at any time. They share a link with Raft, whose
- * messages must not wait behind them.
+ * messages must not wait for them.
  */
 import { Semaphore } from '../../base/semaphore.ts'
 import type { BlobLog, BlobLogs, BlobMachine } from '../../blob-log/blob-log.ts'
@@ -118,7 +118,7 @@ export class Blobs {
 
   /**
    * Returns a refusal if no majority has room, as far as gossip knows. Data that cannot be committed would
-   * block the deletions behind it for good.
+   * block the deletions after it for good.
    */
   #findFullFollowers({ replica: { voters } }: Partition): string | undefined {
     const { cluster, space } = this.#context

@@ -13,7 +13,7 @@ import type { StateMachine } from '../internal-topics/internal-topic.ts'
 
 /** The view of another broker ends after this time without a query, because that broker may have died. */
 const READER_IDLE_MS = 600_000
-/** While its index is more records behind the log, a follower leaves queries to the leader. */
+/** While its index lacks more records than this, a follower leaves queries to the leader. */
 const LAG_RECORDS_MAX = 10_000
 
 /** The service to which a blob log belongs. */

@@ -29,7 +29,10 @@ export interface TopicShape {
 export interface InternalTopic<Machine extends StateMachine = StateMachine> {
   /** Begins with two underscores. */
   readonly name: string
-  /** Whether this describes the blob logs of one kind: all topics that begin with `name`, which ends with a dot. */
+  /**
+   * Whether this describes the blob logs of one kind: all topics that begin with `name`, which ends with a
+   * dot.
+   */
   readonly isBlobLog?: boolean
   /** Which brokers have replicas. With `every broker`, one that joins later gets them, too. */
   readonly placement: 'every broker' | 'some brokers'

@@ -74,7 +74,7 @@ function replicaOf(
   isLost: boolean,
 ): Replica {
   // The metadata log accepts records even if the disk is full, so that topics can still be deleted.
-  log.ignoreFullDisk()
+  log.spareBytes = Infinity
   const { members, learners } = holder.hardStateOf(log.identity).voters
   if (!quorum) {
     requireSingle(holder.root, members.length + learners.length)

@@ -8,7 +8,7 @@ export interface ResetTarget {
   readonly nodes: Nodes
   /** The topics of the options, which exist after each reset. */
   readonly topics: readonly NewTopic[]
-  /** The same for buckets. */
+  /** The buckets that exist again after a reset. */
   readonly buckets: readonly string[]
   readonly gaps: ResetGaps
   /** Removes all faults. In a cluster, also repairs cuts, and starts the brokers that do not run. */

@@ -49,9 +49,6 @@ import { needsRoll, Segment, type UnsealedSegment } from './segment.ts'
 import type { TailEntry } from './tail-cache.ts'
 import { removeFromDisk, type TruncatedLog, truncateLog } from './truncation.ts'
 
-/** What a blob log may append to a full disk. Only its tombstones can free its space. */
-const SPARE_BYTES = 16 << 20
-
 export interface Appended {
   baseOffset: number
   flight: Flight
@@ -91,6 +88,8 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
   isFollowing = false
   /** True while `truncateTo` runs. */
   isTruncating = false
+  /** Bytes that may still be appended to a full disk, because they help to free space, as deletions do. */
+  spareBytes = 0
   readonly #environment: LogEnvironment
   readonly #writer: LogWriter
   readonly #segments: Segment[]
@@ -114,8 +113,6 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
   #pins = 0
   #restart: string | undefined
   #rewinds = 0
-  #ignoresFullDisk = false
-  #bytesOnFullDisk = 0
   #hasFolder: boolean
   #making: Promise<void> | undefined
   #replacing: Promise<void> | undefined
@@ -313,7 +310,7 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
   append(batch: Buffer, epoch: number, ref: BufferRef | null = null): Appended {
     this.requireUsable()
     const { full } = this.#environment
-    if (full && !this.#mayUseFullDisk) throw new KafkaError('KAFKA_STORAGE_ERROR', full)
+    if (full && this.spareBytes <= 0) throw new KafkaError('KAFKA_STORAGE_ERROR', full)
     stampBatch(batch, 0, this.#endOffset, epoch)
     return this.#add(batch, epoch, ref)
   }
@@ -334,7 +331,7 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
     const position = segment.sizeBytes
     const flight = this.#writer.add(segment, batch, baseOffset, endOffset, epoch, ref)
     segment.note(batch, 0, position, this.#settings.indexIntervalBytes)
-    this.#bytesOnFullDisk = this.#environment.full ? this.#bytesOnFullDisk + batch.length : 0
+    if (this.#environment.full) this.spareBytes -= batch.length
     this.epochs.assign(epoch, baseOffset)
     this.producers.append(batch, 0)
     this.#endOffset = endOffset
@@ -355,11 +352,7 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
 
   /** Whether the log accepts appends at the moment. */
   get isWritable(): boolean {
-    return this.isUsable && (!this.#environment.full || this.#mayUseFullDisk)
-  }
-
-  get #mayUseFullDisk(): boolean {
-    return this.#ignoresFullDisk || (this.#settings.isIndexed === true && this.#bytesOnFullDisk < SPARE_BYTES)
+    return this.isUsable && (!this.#environment.full || this.spareBytes > 0)
   }
 
   /** For how many milliseconds the disk has not finished a write; 0 if none is under way. */
@@ -621,11 +614,6 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
   /** Changes the settings. They apply from the next append on. */
   configure(settings: LogSettings): void {
     this.#settings = settings
-  }
-
-  /** Lets the log accept appends on a full disk, because they help to free space, as in deleting a topic. */
-  ignoreFullDisk(): void {
-    this.#ignoresFullDisk = true
   }
 
   /** Takes the log offline. */

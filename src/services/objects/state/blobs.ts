@@ -5,13 +5,13 @@
  *          └────── refused, or silent for too long ──────┘
  *
  * Invariants:
- * - A blob comes into use only with all its chunks, in the batch that gives it a name.
+ * - A blob comes into use only with all its chunks, in the batch that names it.
  * - A chunk that arrives late never touches a blob that is in use.
  * - Each data record belongs to a blob in one of the three states, so none is lost to the sweep.
  */
 import type { Transaction, View } from '../../../blob-log/blob-log.ts'
 import { s3Error } from './errors.ts'
-import { chunkKey, getValue, idKey, idOf, keyAfter, parseValue, putValue, rangeOf } from './keys.ts'
+import { chunkKey, idKey, idOf, keyAfter, parseJson, putJson, rangeOf, readJson } from './keys.ts'
 import { type Content, chunkCountOf } from './model.ts'
 
 /** A pending blob becomes garbage when it has got no chunk for this long. */
@@ -45,7 +45,7 @@ export async function writeChunk(
   { id, chunk, data }: { id: string; chunk: number; data: Buffer },
 ): Promise<void> {
   transaction.requireRoom()
-  const pending = await getValue<Pending>(transaction, idKey('w', id))
+  const pending = await readJson<Pending>(transaction, idKey('w', id))
   const hasEnded =
     !pending && ((await transaction.has(chunkKey(id, 0))) || (await transaction.has(idKey('g', id))))
   if (hasEnded) throw s3Error('RequestTimeout')
@@ -54,7 +54,7 @@ export async function writeChunk(
   const { count = 0, end = 0 } = pending ?? {}
   transaction.put(key, data)
   const grown: Pending = { count: count + 1, end: Math.max(end, chunk + 1), atMs: transaction.nowMs }
-  putValue(transaction, idKey('w', id), grown)
+  putJson(transaction, idKey('w', id), grown)
 }
 
 /** Takes a blob into use, with one reference. Refuses one that lacks a chunk. */
@@ -63,7 +63,7 @@ export async function finishBlob(transaction: Transaction, { content, data }: Ne
   const last = chunkCountOf(content.size) - 1
   if (last > 0) {
     const key = idKey('w', content.id)
-    const pending = await getValue<Pending>(transaction, key)
+    const pending = await readJson<Pending>(transaction, key)
     if (pending?.count !== last || pending.end !== last) throw s3Error('RequestTimeout')
     transaction.delete(key)
   }
@@ -72,11 +72,11 @@ export async function finishBlob(transaction: Transaction, { content, data }: Ne
 
 /** Gives up a blob, if it is still pending. */
 export async function discardBlob(transaction: Transaction, { id }: { id: string }): Promise<void> {
-  const pending = await getValue<Pending>(transaction, idKey('w', id))
+  const pending = await readJson<Pending>(transaction, idKey('w', id))
   if (!pending) return
   transaction.delete(idKey('w', id))
   // Even for a few chunks: with `g`, the bucket refuses those that are still on their way.
-  putValue(transaction, idKey('g', id), { from: 0, to: pending.end } satisfies BlobGarbage)
+  putJson(transaction, idKey('g', id), { from: 0, to: pending.end } satisfies BlobGarbage)
 }
 
 /** Gives up the pending blobs whose writers have gone. Looks at a page of them, and returns where it ends. */
@@ -87,7 +87,7 @@ export async function discardAbandoned(
   const range = { ...rangeOf('w'), ...(after && { from: keyAfter(idKey('w', after)) }) }
   const entries = await transaction.scan(range, PAGE)
   for (const { key, value } of entries)
-    if (transaction.nowMs - parseValue<Pending>(value).atMs >= PENDING_MS)
+    if (transaction.nowMs - parseJson<Pending>(value).atMs >= PENDING_MS)
       await discardBlob(transaction, { id: idOf(key) })
   return { next: entries.length === PAGE ? idOf(entries.at(-1)!.key) : undefined, isEmpty: !entries[0] }
 }
@@ -96,7 +96,7 @@ export async function discardAbandoned(
 export function deleteBlob(transaction: Transaction, { id, size }: Pick<Content, 'id' | 'size'>): number {
   const count = chunkCountOf(size)
   if (count > SMALL_CHUNKS) {
-    putValue(transaction, idKey('g', id), { from: 0, to: count } satisfies BlobGarbage)
+    putJson(transaction, idKey('g', id), { from: 0, to: count } satisfies BlobGarbage)
     return 1
   }
   for (let chunk = 0; chunk < count; chunk++) transaction.delete(chunkKey(id, chunk))

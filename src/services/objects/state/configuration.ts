@@ -1,7 +1,7 @@
 /** The configuration of a bucket, and its life: created, in use, closed. */
 import type { Transaction, View } from '../../../blob-log/blob-log.ts'
 import { s3Error } from './errors.ts'
-import { getValue, type Letter, nameKey, putValue, rangeOf } from './keys.ts'
+import { type Letter, nameKey, putJson, rangeOf, readJson } from './keys.ts'
 import type { LifecycleRule } from './lifecycle-rules.ts'
 import type { Notifications, Tags } from './model.ts'
 
@@ -38,7 +38,7 @@ export interface Policy {
 export type Kind = keyof Configuration
 
 export function configurationOf<K extends Kind>(view: View, kind: K): Promise<Configuration[K]> {
-  return getValue(view, nameKey('s', kind))
+  return readJson(view, nameKey('s', kind))
 }
 
 /** Returns some parts of the configuration. */
@@ -62,13 +62,13 @@ export async function configure(
   { kind, value }: ConfigurationChange,
 ): Promise<void> {
   if (value === undefined) transaction.delete(nameKey('s', kind))
-  else putValue(transaction, nameKey('s', kind), value)
+  else putJson(transaction, nameKey('s', kind), value)
 }
 
 /** Notes who has created the bucket, and when. The first call counts. */
 export async function initialize(transaction: Transaction, { owner }: { owner: string }): Promise<void> {
   if (await configurationOf(transaction, 'created')) return
-  putValue(transaction, nameKey('s', 'created'), { atMs: transaction.nowMs, owner })
+  putJson(transaction, nameKey('s', 'created'), { atMs: transaction.nowMs, owner })
 }
 
 /** Closes an empty bucket. Uploads in progress end with it, as at Amazon. */
@@ -77,7 +77,7 @@ export async function close(transaction: Transaction, _: object): Promise<void> 
   if ((await hasAny('c')) || (await hasAny('v'))) throw s3Error('BucketNotEmpty')
   if (await hasAny('e'))
     throw s3Error('OperationAborted', 'The bucket has notifications that are not delivered yet. Try again.')
-  putValue(transaction, nameKey('s', 'closed'), true)
+  putJson(transaction, nameKey('s', 'closed'), true)
 }
 
 const CLOSED_KEY = nameKey('s', 'closed')

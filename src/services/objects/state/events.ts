@@ -5,7 +5,7 @@
 import type { Transaction, View } from '../../../blob-log/blob-log.ts'
 import { configurationOf } from './configuration.ts'
 import { s3Error } from './errors.ts'
-import { eventKey, getValue, nameKey, parseValue, putValue, rangeOf, sequenceOf } from './keys.ts'
+import { eventKey, nameKey, parseJson, putJson, rangeOf, readJson, sequenceOf } from './keys.ts'
 import { type Cause, type NotificationRule, type Version, versionIdOf } from './model.ts'
 
 /** Number of undelivered events at which a change that would add one is refused. */
@@ -55,8 +55,8 @@ export async function recordEvent(transaction: Transaction, { version, ...change
     eTag: content?.etag,
     versionId: version.hasId && versionIdOf(version),
   }
-  putValue(transaction, eventKey(sequence), { ...change, ...object, atMs: transaction.nowMs })
-  putValue(transaction, BACKLOG_KEY, { count: count + 1, last: sequence })
+  putJson(transaction, eventKey(sequence), { ...change, ...object, atMs: transaction.nowMs })
+  putJson(transaction, BACKLOG_KEY, { count: count + 1, last: sequence })
 }
 
 /** Returns the oldest events that wait. */
@@ -66,7 +66,7 @@ export async function listEvents(view: View, { max }: { max: number }) {
   return {
     ...backlog,
     events: entries.map(({ key, value }) => ({
-      ...parseValue<BucketEvent>(value),
+      ...parseJson<BucketEvent>(value),
       sequence: sequenceOf(key),
     })),
     notifications: await configurationOf(view, 'notifications'),
@@ -80,9 +80,9 @@ export async function forgetEvents(transaction: Transaction, { upTo, max }: { up
   if (entries.length === 0) return
   for (const { key } of entries) transaction.delete(key)
   const { count, last } = await backlogOf(transaction)
-  putValue(transaction, BACKLOG_KEY, { count: count - entries.length, last })
+  putJson(transaction, BACKLOG_KEY, { count: count - entries.length, last })
 }
 
 async function backlogOf(view: View): Promise<Backlog> {
-  return (await getValue<Backlog>(view, BACKLOG_KEY)) ?? { count: 0, last: 0 }
+  return (await readJson<Backlog>(view, BACKLOG_KEY)) ?? { count: 0, last: 0 }
 }

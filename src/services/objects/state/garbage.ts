@@ -6,17 +6,7 @@ import type { Transaction } from '../../../blob-log/blob-log.ts'
 import { prefixRange } from '../../../storage/engine/prefix-range.ts'
 import { type BlobGarbage, deleteBlob } from './blobs.ts'
 import { forgetEvents } from './events.ts'
-import {
-  chunkKey,
-  getValue,
-  idKey,
-  idOf,
-  type Letter,
-  parseValue,
-  partKey,
-  putValue,
-  rangeOf,
-} from './keys.ts'
+import { chunkKey, idKey, idOf, type Letter, parseJson, partKey, putJson, rangeOf, readJson } from './keys.ts'
 import { partNumbersOf } from './manifest.ts'
 import type { Content, Part } from './model.ts'
 
@@ -30,13 +20,13 @@ interface UploadGarbage {
 }
 
 export async function retain(transaction: Transaction, { id }: Content): Promise<void> {
-  putValue(transaction, idKey('r', id), ((await getValue<number>(transaction, idKey('r', id))) ?? 1) + 1)
+  putJson(transaction, idKey('r', id), ((await readJson<number>(transaction, idKey('r', id))) ?? 1) + 1)
 }
 
 export async function release(transaction: Transaction, content: Content): Promise<void> {
   const { id, partCount } = content
-  const references = (await getValue<number>(transaction, idKey('r', id))) ?? 1
-  if (references > 2) putValue(transaction, idKey('r', id), references - 1)
+  const references = (await readJson<number>(transaction, idKey('r', id))) ?? 1
+  if (references > 2) putJson(transaction, idKey('r', id), references - 1)
   else if (references === 2) transaction.delete(idKey('r', id))
   else if (partCount === undefined) deleteBlob(transaction, content)
   else {
@@ -47,7 +37,7 @@ export async function release(transaction: Transaction, content: Content): Promi
 }
 
 export function deleteUnlistedParts(transaction: Transaction, uploadId: string): void {
-  putValue(transaction, idKey('g', uploadId), { fromPart: 0 } satisfies UploadGarbage)
+  putJson(transaction, idKey('g', uploadId), { fromPart: 0 } satisfies UploadGarbage)
 }
 
 /** Deletes some garbage. Returns whether there was any. */
@@ -56,12 +46,12 @@ export async function sweep(transaction: Transaction, _: object): Promise<{ hasS
   let budget = STEP_RECORDS
   for (const { key, value } of entries) {
     if (budget <= 0) break
-    const garbage = parseValue<BlobGarbage | UploadGarbage>(value)
+    const garbage = parseJson<BlobGarbage | UploadGarbage>(value)
     const { cost, rest } =
       'fromPart' in garbage
         ? await sweepParts(transaction, idOf(key), garbage, budget)
         : sweepChunks(transaction, idOf(key), garbage, budget)
-    if (rest) putValue(transaction, key, rest)
+    if (rest) putJson(transaction, key, rest)
     else transaction.delete(key)
     budget -= cost + 1
   }
@@ -80,7 +70,7 @@ async function sweepParts(transaction: Transaction, id: string, { fromPart }: Up
   let cost = 0
   // One more than the budget can pay for, so that the loop ends by itself only after the last part.
   for (const { key, value } of await transaction.scan(range, budget + 1)) {
-    const part = parseValue<Part>(value)
+    const part = parseJson<Part>(value)
     if (cost++ >= budget) return { cost, rest: { fromPart: part.partNumber } }
     if (listed.has(part.partNumber)) continue
     transaction.delete(key)

@@ -106,16 +106,16 @@ export function keyAfter(key: Buffer): Buffer {
   return Buffer.concat([key, Buffer.of(0)])
 }
 
-export function parseValue<Value>(value: Buffer): Value {
+export function parseJson<Value>(value: Buffer): Value {
   return JSON.parse(value.toString())
 }
 
-export async function getValue<Value>(view: View, key: Buffer): Promise<Value | undefined> {
+export async function readJson<Value>(view: View, key: Buffer): Promise<Value | undefined> {
   const value = await view.get(key)
-  return value && parseValue<Value>(value)
+  return value && parseJson<Value>(value)
 }
 
-export function putValue(transaction: Transaction, key: Buffer, value: unknown): void {
+export function putJson(transaction: Transaction, key: Buffer, value: unknown): void {
   transaction.put(key, Buffer.from(JSON.stringify(value)))
 }
 

@@ -8,7 +8,7 @@ import type { Transaction } from '../../../blob-log/blob-log.ts'
 import { prefixRange } from '../../../storage/engine/prefix-range.ts'
 import type { Entry } from '../../../storage/engine.ts'
 import { configurationOf } from './configuration.ts'
-import { idOf, nameKey, nameOf, parseValue, wholeNameKey } from './keys.ts'
+import { idOf, nameKey, nameOf, parseJson, wholeNameKey } from './keys.ts'
 import { afterDays, applies, expiryOf, type LifecycleRule } from './lifecycle-rules.ts'
 import { type Upload, type Version, versionIdOf } from './model.ts'
 import { deleteObject } from './objects.ts'
@@ -63,7 +63,7 @@ export async function expire(
 function objectExpirer(transaction: Transaction, rules: readonly LifecycleRule[]): Expirer {
   return async entry => {
     const key = nameOf(entry.key)
-    const isDue = (expiryOf(key, parseValue(entry.value), rules)?.atMs ?? Infinity) <= transaction.nowMs
+    const isDue = (expiryOf(key, parseJson(entry.value), rules)?.atMs ?? Infinity) <= transaction.nowMs
     if (isDue) await deleteObject(transaction, { key, cause: {} })
     return isDue
   }
@@ -72,7 +72,7 @@ function objectExpirer(transaction: Transaction, rules: readonly LifecycleRule[]
 function uploadExpirer(transaction: Transaction, rules: readonly LifecycleRule[]): Expirer {
   return async entry => {
     const key = nameOf(entry.key)
-    const { initiatedMs } = parseValue<Upload>(entry.value)
+    const { initiatedMs } = parseJson<Upload>(entry.value)
     const isDue = rules.some(
       rule => afterDays(initiatedMs, rule.uploadDays) <= transaction.nowMs && applies(rule, key, {}),
     )
@@ -87,7 +87,7 @@ function versionExpirer(transaction: Transaction, rules: readonly LifecycleRule[
   let newer: Awaited<ReturnType<typeof newerThan>> | undefined
   return async entry => {
     const key = nameOf(entry.key)
-    const version = parseValue<Version>(entry.value)
+    const version = parseJson<Version>(entry.value)
     const { count, successorMs } = newer?.key === key ? newer : await newerThan(transaction, entry)
     newer = { key, count: count + 1, successorMs: version.modifiedMs }
     const isExpiredBy = ({ noncurrentKept = 0, ...rule }: LifecycleRule) =>
@@ -107,7 +107,7 @@ async function newerThan(transaction: Transaction, entry: Entry) {
   const key = nameOf(entry.key)
   const current = await currentOf(transaction, key)
   const entries = await transaction.scan({ from: wholeNameKey('v', key), to: entry.key }, KEPT_MAX + 1)
-  const successor = entries[0] ? parseValue<Version>(entries.at(-1)!.value) : current
+  const successor = entries[0] ? parseJson<Version>(entries.at(-1)!.value) : current
   const successorMs = successor && entries.length <= KEPT_MAX ? successor.modifiedMs : Infinity
   return { key, count: entries.length + (current ? 1 : 0), successorMs }
 }

@@ -12,7 +12,7 @@ import {
   keyAfter,
   nameKey,
   nameOf,
-  parseValue,
+  parseJson,
   uploadKey,
   versionKey,
   wholeNameKey,
@@ -208,5 +208,5 @@ function commonPrefixOf(name: string, { prefix = '', delimiter }: Listing): stri
 }
 
 function listed<Value extends Version | Upload>(key: string, value: Buffer): Listed<Value> {
-  return Object.assign(parseValue<Value>(value), { key, headers: undefined })
+  return Object.assign(parseJson<Value>(value), { key, headers: undefined })
 }

@@ -12,7 +12,7 @@ export type ChecksumType = 'FULL_OBJECT' | 'COMPOSITE'
 export interface Checksum {
   readonly algorithm: ChecksumAlgorithm
   readonly type: ChecksumType
-  /** As in the header: base64, and for a composite one `-` and the number of parts. */
+  /** The text of the header: base64, and for a composite one `-` and the number of parts. */
   readonly value: string
 }
 
@@ -29,7 +29,7 @@ export interface Content {
 
 export type Tags = readonly (readonly [key: string, value: string])[]
 
-/** What a client says about an object. */
+/** The metadata that a client sets for an object. */
 export interface Attributes {
   /** The headers that GET returns, such as `content-type` and `x-amz-meta-*`, with names in lower case. */
   readonly headers: Readonly<Record<string, string>>
@@ -62,7 +62,7 @@ export interface Part extends Content {
   readonly modifiedMs: number
 }
 
-/** Who has caused a change, for its event. A rule of the lifecycle has no `user`. */
+/** The cause of a change, for its event. A rule of the lifecycle has no `user`. */
 export interface Cause {
   readonly user?: string
   readonly host?: string

@@ -11,7 +11,7 @@ import {
 import { configurationOf } from './configuration.ts'
 import { recordEvent } from './events.ts'
 import { retain } from './garbage.ts'
-import { putValue } from './keys.ts'
+import { putJson } from './keys.ts'
 import { type Expiry, expiryOf } from './lifecycle-rules.ts'
 import { type Attributes, type Cause, type ObjectVersion, type Tags, versionIdOf } from './model.ts'
 import { type Address, addVersion, currentOf, findVersion, removeVersion, requireObject } from './versions.ts'
@@ -114,7 +114,7 @@ export async function tagObject(
 ): Promise<Found> {
   const { key, tags, cause } = input
   const { version, place } = await requireObject(transaction, input)
-  putValue(transaction, place, { ...version, tags })
+  putJson(transaction, place, { ...version, tags })
   await recordEvent(transaction, { name: `ObjectTagging:${tags ? 'Put' : 'Delete'}`, key, version, cause })
   return headObject(transaction, input)
 }

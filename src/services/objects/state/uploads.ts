@@ -10,7 +10,7 @@ import { prefixRange } from '../../../storage/engine/prefix-range.ts'
 import { deleteBlob, finishBlob, type NewBlob } from './blobs.ts'
 import { s3Error } from './errors.ts'
 import { deleteUnlistedParts } from './garbage.ts'
-import { getValue, idKey, isId, parseValue, partKey, putValue, uploadKey } from './keys.ts'
+import { idKey, isId, parseJson, partKey, putJson, readJson, uploadKey } from './keys.ts'
 import { formatManifest } from './manifest.ts'
 import type { Content, Part, Upload } from './model.ts'
 import { createObject, type Found, type Write } from './objects.ts'
@@ -28,12 +28,12 @@ export async function createUpload(
   { key, uploadId, ...upload }: UploadAddress & Omit<Upload, 'initiatedMs'>,
 ): Promise<void> {
   transaction.requireRoom()
-  putValue(transaction, uploadKey(key, uploadId), { ...upload, initiatedMs: transaction.nowMs })
+  putJson(transaction, uploadKey(key, uploadId), { ...upload, initiatedMs: transaction.nowMs })
 }
 
 /** Returns an upload in progress, or throws NoSuchUpload. */
 export async function headUpload(view: View, { key, uploadId }: UploadAddress): Promise<Upload> {
-  const upload = isId(uploadId) && (await getValue<Upload>(view, uploadKey(key, uploadId)))
+  const upload = isId(uploadId) && (await readJson<Upload>(view, uploadKey(key, uploadId)))
   if (!upload) throw s3Error('NoSuchUpload', undefined, { UploadId: uploadId })
   return upload
 }
@@ -43,7 +43,7 @@ export async function findCompletion(
   view: View,
   { key, uploadId }: UploadAddress,
 ): Promise<Found | undefined> {
-  const found = isId(uploadId) && (await getValue<Found & { key: string }>(view, idKey('f', uploadId)))
+  const found = isId(uploadId) && (await readJson<Found & { key: string }>(view, idKey('f', uploadId)))
   return found && found.key === key ? found : undefined
 }
 
@@ -56,14 +56,16 @@ export async function putPart(
   await headUpload(transaction, input)
   await finishBlob(transaction, input)
   const key = partKey(uploadId, partNumber)
-  const old = await getValue<Part>(transaction, key)
+  const old = await readJson<Part>(transaction, key)
   if (old) deleteBlob(transaction, old)
   const part = { ...content, partNumber, modifiedMs: transaction.nowMs }
-  putValue(transaction, key, part)
+  putJson(transaction, key, part)
   return part
 }
 
-/** Returns parts after a number. Those of a completed upload may include some that its manifest leaves out. */
+/**
+ * Returns parts after a number. Those of a completed upload may include some that its manifest leaves out.
+ */
 export async function listParts(
   view: View,
   { uploadId, after, max }: { uploadId: string; after: number; max: number },
@@ -73,7 +75,7 @@ export async function listParts(
     from: partKey(uploadId, Math.min(after, PARTS_MAX) + 1),
   }
   const entries = await view.scan(range, max + 1)
-  return { parts: entries.slice(0, max).map(({ value }) => parseValue(value)), isTruncated: max in entries }
+  return { parts: entries.slice(0, max).map(({ value }) => parseJson(value)), isTruncated: max in entries }
 }
 
 /** Returns the parts with some numbers, or throws InvalidPart. */
@@ -83,7 +85,7 @@ export async function findParts(
 ): Promise<{ parts: Part[] }> {
   const parts: Part[] = []
   for (const number of numbers) {
-    const part = await getValue<Part>(view, partKey(uploadId, number))
+    const part = await readJson<Part>(view, partKey(uploadId, number))
     if (!part) throw s3Error('InvalidPart', undefined, { PartNumber: `${number}` })
     parts.push(part)
   }
@@ -119,7 +121,7 @@ export async function completeUpload(transaction: Transaction, input: Completion
   const found = await createObject(transaction, input, 'CompleteMultipartUpload', { content, headers, tags })
   transaction.delete(uploadKey(key, id))
   transaction.put(idKey('m', id), formatManifest(parts))
-  putValue(transaction, idKey('f', id), { ...found, key })
+  putJson(transaction, idKey('f', id), { ...found, key })
   return found
 }
 

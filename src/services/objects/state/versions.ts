@@ -11,7 +11,7 @@ import { prefixRange } from '../../../storage/engine/prefix-range.ts'
 import { configurationOf } from './configuration.ts'
 import { s3Error } from './errors.ts'
 import { release } from './garbage.ts'
-import { getValue, nameKey, parseValue, putValue, versionKey, wholeNameKey } from './keys.ts'
+import { nameKey, parseJson, putJson, readJson, versionKey, wholeNameKey } from './keys.ts'
 import { type ObjectVersion, type Version, versionIdOf } from './model.ts'
 
 /** Names an object, or one of its versions. */
@@ -27,13 +27,13 @@ export interface Stored<Value = Version> {
 }
 
 export function currentOf(view: View, key: string): Promise<ObjectVersion | undefined> {
-  return getValue(view, nameKey('c', key))
+  return readJson(view, nameKey('c', key))
 }
 
 /** Returns the newest versions under `v`. */
 export async function olderOf(view: View, key: string, limit: number): Promise<Stored[]> {
   const entries = await view.scan(prefixRange(wholeNameKey('v', key)), limit)
-  return entries.map(({ key, value }) => ({ version: parseValue(value), place: key }))
+  return entries.map(({ key, value }) => ({ version: parseJson(value), place: key }))
 }
 
 /** Returns the number in an id other than `null`. */
@@ -46,10 +46,10 @@ export function numberOf(versionId: string): number {
 export async function findVersion(view: View, key: string, versionId: string): Promise<Stored | undefined> {
   const current = await currentOf(view, key)
   if (current && versionIdOf(current) === versionId) return { version: current, place: nameKey('c', key) }
-  const number = versionId === 'null' ? await getValue<number>(view, nameKey('n', key)) : numberOf(versionId)
+  const number = versionId === 'null' ? await readJson<number>(view, nameKey('n', key)) : numberOf(versionId)
   if (number === undefined) return undefined
   const place = versionKey(key, number)
-  const version = await getValue<Version>(view, place)
+  const version = await readJson<Version>(view, place)
   return version && versionIdOf(version) === versionId ? { version, place } : undefined
 }
 
@@ -85,7 +85,7 @@ export async function addVersion<Fields extends Pick<Version, 'content' | 'heade
   const oldNull =
     versioning === 'Suspended' && (!current || current.hasId) && (await olderNull(transaction, key))
   if (oldNull) await dropOlder(transaction, key, oldNull)
-  if (version.content) putValue(transaction, nameKey('c', key), version)
+  if (version.content) putJson(transaction, nameKey('c', key), version)
   else {
     if (current) transaction.delete(nameKey('c', key))
     putOlder(transaction, key, version)
@@ -104,17 +104,17 @@ export async function removeVersion(transaction: Transaction, key: string, store
   const next = (await olderOf(transaction, key, 2)).find(({ place }) => !place.equals(stored.place))
   if (!next?.version.content) return
   deleteOlder(transaction, key, next.version)
-  putValue(transaction, currentKey, next.version)
+  putJson(transaction, currentKey, next.version)
 }
 
 async function olderNull(view: View, key: string): Promise<Version | undefined> {
-  const number = await getValue<number>(view, nameKey('n', key))
-  return number === undefined ? undefined : getValue(view, versionKey(key, number))
+  const number = await readJson<number>(view, nameKey('n', key))
+  return number === undefined ? undefined : readJson(view, versionKey(key, number))
 }
 
 function putOlder(transaction: Transaction, key: string, version: Version): void {
-  putValue(transaction, versionKey(key, version.number), version)
-  if (!version.hasId) putValue(transaction, nameKey('n', key), version.number)
+  putJson(transaction, versionKey(key, version.number), version)
+  if (!version.hasId) putJson(transaction, nameKey('n', key), version.number)
 }
 
 function deleteOlder(transaction: Transaction, key: string, version: Version): void {
