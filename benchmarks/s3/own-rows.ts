@@ -40,7 +40,7 @@ export const memory: Row = async bench => {
   const peaksOf = async (bytes: number) => {
     const server = await bench.ours()
     const peaks = await Array.fromAsync(['put', 'get'], async mode => {
-      await generate(server, mode, { bytes, requests: 1 })
+      await generate(server, mode, { bytes, requests: 1, seconds: 90 })
       return (
         Number(/^VmHWM:\s*(\d+)/m.exec(readFileSync(`/proc/${server.pids()[0]}/status`, 'utf8'))![1]) / 1_024
       )

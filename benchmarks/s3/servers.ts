@@ -54,7 +54,7 @@ export const endpointsOf = (ports: readonly number[]) => ports.map(port => `127.
 
 /** Runs the load generator. Throws if a request has failed, or if the server hangs. */
 export async function generate(server: Server, mode: string, shape: Shape): Promise<Report> {
-  const options = { endpoints: endpointsOf(server.ports), ...server.key, seconds: 60, ...shape }
+  const options = { endpoints: endpointsOf(server.ports), ...server.key, seconds: 30, ...shape }
   const flags = Object.entries(options).map(([name, value]) => `-${name}=${value}`)
   const timeoutMs = (options.seconds + 45) * 1_000
   const { code, stdout, stderr } = await run(await buildGenerator(), [mode, ...flags], { timeoutMs })
