@@ -99,8 +99,11 @@ async function scrapeBusyBroker(): Promise<Map<string, ReadMetric>> {
     'loggerhead.keys.count.ratio': 1,
     'share.coordinator.state.topic.num.partitions': 1,
   }
-  const { broker, client } = await startLiveBroker({ config })
+  const { broker, client } = await startLiveBroker({ config, buckets: ['uploads'] })
   await createTopic(client, 't', { partitions: 5 })
+  const queue = '<Queue>arn:loggerhead:kafka:::t</Queue><Event>s3:ObjectCreated:*</Event>'
+  const body = `<NotificationConfiguration><QueueConfiguration>${queue}</QueueConfiguration></NotificationConfiguration>`
+  await fetch(`${broker.s3.endpoint}/uploads?notification`, { method: 'PUT', body })
   await produce(client, 't', ['a'])
   await fetchOnce(client, 't', 0)
   await client.request(FindCoordinator, 3, { key: 'g' })

@@ -119,8 +119,8 @@ export interface BlobUsage {
 
 /** All blob logs of one kind. */
 export interface BlobLogs<Machine extends BlobMachine> {
-  /** Returns them in the order of their names, after this broker has caught up with the controller. */
-  list(): Promise<BlobLog<Machine>[]>
+  /** Returns them in the order of their names, and asks the controller first unless `isFresh` is false. */
+  list(isFresh?: boolean): Promise<BlobLog<Machine>[]>
   /** Asks the controller before it returns undefined, or if `isFresh` is set. */
   find(name: string, isFresh?: boolean): Promise<BlobLog<Machine> | undefined>
   /** Creates an empty one. Rejects like CreateTopics, for example with TOPIC_ALREADY_EXISTS. */

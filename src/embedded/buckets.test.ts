@@ -5,6 +5,7 @@
  */
 import * as sdk from '@aws-sdk/client-s3'
 import { expect, test } from 'vitest'
+import { runCommand } from '../../test/support/command-line.ts'
 import { readPrometheusText } from '../../test/support/prometheus-text.ts'
 import { S3_ERRORS, S3_OPERATIONS } from '../broker/faults/s3-fault.ts'
 import { createBroker, createCluster, type S3Options } from '../index.ts'
@@ -103,8 +104,21 @@ test('faults fail, drop and delay the requests that they name', async () => {
 })
 
 test('faults name only operations and errors that the object store has', () => {
-  expect(OPERATIONS.map(({ name }) => name)).toEqual(expect.arrayContaining(S3_OPERATIONS))
-  expect(Object.keys(ERRORS)).toEqual(expect.arrayContaining(S3_ERRORS))
+  expect(OPERATIONS.map(({ name }) => name)).toEqual(expect.arrayContaining([...S3_OPERATIONS]))
+  expect(Object.keys(ERRORS)).toEqual(expect.arrayContaining([...S3_ERRORS]))
+})
+
+test('the topic of a bucket is described without a count of its keys', async () => {
+  await using broker = await createBroker({ buckets })
+  const { lines } = await runCommand([
+    'topic',
+    'describe',
+    '__bucket.uploads',
+    '--json',
+    '-b',
+    broker.address,
+  ])
+  expect(lines.join('')).toMatch(/"keys": ?null/)
 })
 
 test('metrics count requests, bytes and the size of each bucket', async () => {

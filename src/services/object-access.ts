@@ -14,7 +14,7 @@ export interface ObjectCaller {
 }
 
 export interface ObjectAccess {
-  /** Returns the names of the buckets that the caller may see, in their order. */
+  /** Returns the names of the buckets that the caller may see, as this broker knows them now. */
   bucketNames(): Promise<string[]>
   describeBucket(bucket: string): Promise<BucketSummary>
   /** Lists what is directly below a prefix, with `/` as the delimiter. `last` is set if more follows. */

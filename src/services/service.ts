@@ -168,7 +168,7 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
   readonly insight: Pick<Insight, 'ask' | 'askAll'>
   /** Whether the broker runs in development mode, or is embedded. */
   readonly allowsFaults: boolean
-  /** Returns the faults that apply to a request of S3, and counts it. Undefined while the broker has none. */
+  /** Returns the faults that apply to a request of S3, and counts it. Undefined without any faults. */
   faultsFor(operation: string, bucket: string): readonly AppliedFault[] | undefined
   /** The control over the brokers of a local cluster that allows faults. Undefined in any other. */
   readonly outages: OutageControl | undefined

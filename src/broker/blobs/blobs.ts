@@ -90,9 +90,9 @@ export class Blobs {
     const requireLevel = () => metadata.requireLevel(kind.featureLevel!)
     const catchUp = () => (cluster.hasOthers ? tierRecords.propose() : undefined)
     return {
-      async list() {
+      async list(isFresh = true) {
         requireLevel()
-        await catchUp()
+        if (isFresh) await catchUp()
         const topics = [...metadata.topics].filter(({ name }) => name.startsWith(kind.name))
         return topics.sort((a, b) => (a.name < b.name ? -1 : 1)).map(clientOf)
       },

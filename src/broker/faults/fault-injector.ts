@@ -303,7 +303,7 @@ function requireKnownError(error: string): void {
 }
 
 function requireS3Fault(effect: Effect, options: InternalFaultOptions): void {
-  if (effect.kind === 'error' && !(S3_ERRORS as string[]).includes(effect.error))
+  if (effect.kind === 'error' && !(S3_ERRORS as readonly string[]).includes(effect.error))
     throw new TypeError(`a fault of S3 cannot have the error ${effect.error}, only ${S3_ERRORS.join(', ')}`)
   for (const name of ['topic', 'partition', 'clientId'] as const)
     if (options[name] !== undefined) throw new TypeError(`a request of S3 has no ${name}: leave it out`)

@@ -2,16 +2,37 @@
 import type { FaultOptions } from './fault.ts'
 
 export const S3_OPERATIONS = [
-  ...(['ListBuckets', 'CreateBucket', 'HeadBucket', 'DeleteBucket', 'ListObjects', 'ListObjectsV2'] as const),
-  ...(['PutObject', 'PostObject', 'CopyObject', 'GetObject', 'HeadObject', 'DeleteObject'] as const),
-  ...(['DeleteObjects', 'CreateMultipartUpload', 'UploadPart', 'UploadPartCopy'] as const),
-  ...(['CompleteMultipartUpload', 'AbortMultipartUpload'] as const),
-]
+  'ListBuckets',
+  'CreateBucket',
+  'HeadBucket',
+  'DeleteBucket',
+  'ListObjects',
+  'ListObjectsV2',
+  'PutObject',
+  'PostObject',
+  'CopyObject',
+  'GetObject',
+  'HeadObject',
+  'DeleteObject',
+  'DeleteObjects',
+  'CreateMultipartUpload',
+  'UploadPart',
+  'UploadPartCopy',
+  'CompleteMultipartUpload',
+  'AbortMultipartUpload',
+] as const
 
 export const S3_ERRORS = [
-  ...(['InternalError', 'ServiceUnavailable', 'SlowDown', 'RequestTimeout', 'AccessDenied'] as const),
-  ...(['NoSuchBucket', 'NoSuchKey', 'NoSuchUpload', 'PreconditionFailed'] as const),
-]
+  'InternalError',
+  'ServiceUnavailable',
+  'SlowDown',
+  'RequestTimeout',
+  'AccessDenied',
+  'NoSuchBucket',
+  'NoSuchKey',
+  'NoSuchUpload',
+  'PreconditionFailed',
+] as const
 
 /** The operations of S3 that can have faults. */
 export type S3OperationName = (typeof S3_OPERATIONS)[number]

@@ -109,13 +109,15 @@ function describe(
 async function withKeys(
   results: readonly Result[],
   timeoutMs: number,
-  { clock, cluster, keys }: RequestContext['broker'],
+  { clock, cluster, keys, internalTopics }: RequestContext['broker'],
   session: RequestContext['session'],
 ): Promise<{ results: Result[] }> {
   const timeout = Promise.withResolvers<void>()
   const timer = clock.after(Math.min(timeoutMs, COUNTING_MS_MAX), timeout.resolve, 'count-keys')
   const forget = session.onClose(timeout.resolve)
   const withKeysOf = async (logDir: string, topic: Result['topics'][number]) => {
+    // The keys of a blob log are mostly chunks, and counting them would read all its objects.
+    if (internalTopics.find(topic.name)?.isBlobLog) return topic
     const isMeant = new Set(topic.partitions.map(({ partitionIndex }) => partitionIndex))
     const logs = cluster.partitions
       .ofTopic(topic.name)

@@ -28,7 +28,7 @@ export function accessFor({ host, buckets }: S3Context, { principal, request }: 
   }
   return {
     bucketNames: async () =>
-      (await buckets.list())
+      (await buckets.list(false))
         .map(({ name }) => name)
         .filter(name => allows(host, principal, 'DESCRIBE', name, true)),
     describeBucket: name =>
