@@ -14,6 +14,7 @@ import { BlobWriter } from '../../src/services/objects/store/blob-writer.ts'
 import { createBucket, deleteBucket } from '../../src/services/objects/store/buckets.ts'
 import type { ServiceHost } from '../../src/services/service.ts'
 import { bucketPartitionOf, recordsOf } from '../support/blob-replicas.ts'
+import { SLICE_STEP } from '../support/effort.ts'
 import { playS3 } from '../support/s3-scene.ts'
 import { SimulatedCluster } from '../support/simulated-cluster.ts'
 
@@ -98,7 +99,7 @@ class Scene {
     return bytes.length
   }
 
-  /** Writes and deletes so much that all earlier records are in closed segments. */
+  /** Writes and deletes two segments. All earlier records are then in closed ones. */
   async churn(bucket: Bucket): Promise<void> {
     await this.put(bucket, 'churn', 2 * MIB)
     await bucket.write('deleteObject', { key: 'churn', cause })
@@ -215,7 +216,7 @@ test('a power cut at any step of a compaction loses no object, and brings none b
   Scene.play(1, async scene => {
     const { cluster } = scene
     const host = cluster.hosts.get(1)!
-    for (let step = 0, isCut = true; isCut; step++) {
+    for (let step = 0, isCut = true; isCut; step += SLICE_STEP) {
       const bucket = await scene.bucket(1)
       await scene.put(bucket, 'kept', 100 + step)
       await scene.churn(bucket)

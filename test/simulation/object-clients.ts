@@ -1,6 +1,6 @@
 /**
- * Clients of S3 in a simulated cluster. They put, copy, read and delete a few objects through all brokers. The
- * segments are small, so garbage is collected all the time. docs/internals/testing.md has the rules.
+ * Clients of S3 in a simulated cluster. They put, copy, read and delete a few objects through all brokers.
+ * The segments are small, so garbage is collected all the time. docs/internals/testing.md has the rules.
  */
 import { hash } from 'node:crypto'
 import { pause } from '../../src/base/clock.ts'
@@ -25,7 +25,7 @@ const OPERATIONS = 30
 const PAUSE_MS = 400
 const SIZES = [7, 7, 5_000, 100_000, 262_144, 300_000, 900_000]
 const PATIENCE_MS = 20_000
-/** What may remain of an empty bucket: its configuration, the marks of elections, and a little garbage. */
+/** The log of an empty bucket has its configuration, the marks of elections, and a little garbage. */
 const EMPTY_BYTES_MAX = 32 << 10
 
 type Until = (findReason: () => Promise<string | undefined> | string | undefined) => Promise<void>
@@ -200,7 +200,7 @@ export class ObjectClients {
     }
   }
 
-  /** The events are one order of the changes, which has each acknowledged one once, and ends as the bucket. */
+  /** Checks that each acknowledged object has one event, and that the last events match the bucket. */
   async #checkEvents(): Promise<void> {
     const records = await readAll(await this.#stage.connect('events'), EVENTS, 1)
     const events = records.map(({ value }) => JSON.parse(String(value)).Records[0])

@@ -1,5 +1,6 @@
 /**
- * Runs clients of S3 on simulated brokers that fail. `npm run simulate -- --only objects` runs many more seeds.
+ * Runs clients of S3 on simulated brokers that fail. `npm run simulate -- --only objects` runs many
+ * more seeds.
  *
  * @module-tag system
  */
@@ -16,7 +17,7 @@ test('the clients of S3 give each rule something to check', async () => {
 })
 
 test.each(seedsOf(casesByEffort({ quick: 1, ci: 2, long: 1_000 })))(
-  'objects are linearizable, have their events, and leave nothing behind (seed %i)',
+  'objects are linearizable, have their events, and leave no record when they are deleted (seed %i)',
   async seed => {
     const { report } = await findFailure(seed, { only: 'objects', brokers: 3 + (seed % 3), shrinks: false })
     if (report !== undefined) throw new Error(report)
