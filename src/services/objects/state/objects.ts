@@ -14,7 +14,15 @@ import { retain } from './garbage.ts'
 import { putJson } from './keys.ts'
 import { type Expiry, expiryOf } from './lifecycle-rules.ts'
 import { type Attributes, type Cause, type ObjectVersion, type Tags, versionIdOf } from './model.ts'
-import { type Address, addVersion, currentOf, findVersion, removeVersion, requireObject } from './versions.ts'
+import {
+  type Address,
+  addVersion,
+  currentOf,
+  findVersion,
+  olderOf,
+  removeVersion,
+  requireObject,
+} from './versions.ts'
 
 export interface Write {
   readonly key: string
@@ -94,6 +102,11 @@ export async function deleteObject(transaction: Transaction, input: Deletion): P
   if (versionId === undefined && (await configurationOf(transaction, 'versioning'))) {
     const current = await currentOf(transaction, key)
     if (current) requireWritable(key, current, { ifMatch })
+    else if (ifMatch !== undefined) {
+      // No ETag matches a marker. Without an object, a deletion with a condition has nothing to hide.
+      if (ifMatch !== '*' && (await olderOf(transaction, key, 1)).length > 0) throw failed('If-Match')
+      return { versionId: undefined, isMarker: false }
+    }
     const version = await addVersion(transaction, key, { headers: {} })
     await recordEvent(transaction, { name: `${family}:DeleteMarkerCreated`, key, version, cause })
     return { versionId: versionIdOf(version), isMarker: true }

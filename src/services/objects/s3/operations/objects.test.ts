@@ -179,3 +179,17 @@ test('a lifecycle comes back as it was sent, and its leader deletes what has exp
     await cluster.pause(2_000)
     expect((await s3('GET /one')).all('Key')).toEqual(['a1'])
   }))
+
+test('a deletion with a condition adds no delete marker where there is no object', () =>
+  playS3(async s3 => {
+    await s3('PUT /one')
+    await s3('PUT /one?versioning', { body: VERSIONING })
+    await expectAll(s3, [
+      ['DELETE /one/k', { 'if-match': ETAG }, '204'],
+      ['PUT /one/k', {}, '200', DIGITS],
+      ['DELETE /one/k', { 'if-match': ETAG }, '204'],
+      ['DELETE /one/k', { 'if-match': ETAG }, 'PreconditionFailed'],
+      ['DELETE /one/k', { 'if-match': '*' }, '204'],
+    ])
+    expect((await s3('GET /one?versions')).all('DeleteMarker')).toHaveLength(1)
+  }))
