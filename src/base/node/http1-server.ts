@@ -111,6 +111,8 @@ export class Http1Server {
       void this.#serve(request, response, new Http1Body(request, response, this.#bodies, isAsking))
     }
     server.on('request', begin(false)).on('checkContinue', begin(true)).setTimeout(stalledMs)
+    // Node would answer any other `Expect` with 417, even an empty one. S3 ignores it.
+    server.on('checkExpectation', begin(false))
     // Node begins to check the time limits of requests when a server listens, which this one never does.
     server.emit('listening')
     // Deno closes each connection after one response unless the server says that it listens.
