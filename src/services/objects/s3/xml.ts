@@ -3,7 +3,7 @@
  *
  * Invariant: the parser, which recurses and does not pause, gets only small and shallow pieces of a document.
  */
-import { parseXml, XmlElement } from '@rgrove/parse-xml'
+import { parseXml, XmlElement, XmlText } from '@rgrove/parse-xml'
 import type { TurnBudget } from '../../../base/clock.ts'
 import type { HttpResponse } from '../../../base/http.ts'
 import { s3Error } from '../state/errors.ts'
@@ -60,14 +60,20 @@ export class XmlNode {
   /** Without the prefix of a namespace. */
   readonly name: string
   readonly children: readonly XmlNode[]
-  /** Empty if the element has children. */
-  readonly text: string
+  /** The text outside the children. */
+  readonly #text: string
 
   constructor(element: XmlElement, earlier: readonly XmlNode[] = []) {
     const elements = element.children.filter(child => child instanceof XmlElement)
     this.name = element.name.slice(element.name.indexOf(':') + 1)
     this.children = earlier.concat(elements.map(child => new XmlNode(child)))
-    this.text = this.children.length > 0 ? '' : element.text
+    this.#text = element.children.map(child => (child instanceof XmlText ? child.text : '')).join('')
+  }
+
+  /** Throws if the element has children. Taken for empty, a prefix would match all keys. */
+  get text(): string {
+    if (this.children.length > 0) throw malformed(`${this.name} cannot have elements.`)
+    return this.#text
   }
 
   all(name: string): XmlNode[] {
@@ -88,8 +94,9 @@ export class XmlNode {
     return child
   }
 
-  /** Throws NotImplemented for a child with another name, so that nothing is ignored. */
+  /** Throws NotImplemented for a child with another name, and refuses text, so that nothing is ignored. */
   only(...names: string[]): this {
+    if (this.#text.trim() !== '') throw malformed(`${this.name} cannot have text.`)
     const other = this.children.find(({ name }) => !names.includes(name))
     if (other) throw s3Error('NotImplemented', `Loggerhead does not implement ${other.name} in ${this.name}.`)
     return this

@@ -119,7 +119,7 @@ export async function listVersions(
   /** The last name whose newest version has gone by. */
   let seen: string | undefined
   if (after !== undefined && afterId !== undefined) {
-    // A client may have deleted the version since the last page. Of a `null` version, the place is then lost.
+    // A client may have deleted the version since the last page. A page ends with `null` only at the newest.
     const number =
       afterId === 'null' ? (await findVersion(view, after, afterId))?.version.number : numberOf(afterId)
     const newest = (await currentOf(view, after)) ?? (await olderOf(view, after, 1))[0]?.version

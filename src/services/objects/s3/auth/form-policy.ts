@@ -17,7 +17,7 @@ const NEEDS_NO_CONDITION = /^(?:policy|x-amz-signature|signature|awsaccesskeyid|
 const word = (...words: string[]) => v.pipe(v.string(), v.toLowerCase(), v.picklist(words))
 const Text = v.pipe(v.union([v.string(), v.number()]), v.transform(String))
 const Size = v.pipe(Text, v.digits(), v.transform(Number))
-const Policy = v.object({
+const Policy = v.strictObject({
   expiration: v.pipe(v.string(), v.regex(/^[\d-]{10}T[\d:.]+Z$/), v.transform(Date.parse), v.number()),
   conditions: v.array(
     v.union([
@@ -86,8 +86,15 @@ function policyOf(base64: string): v.InferOutput<typeof Policy> {
   // Amazon's policies may escape a dollar sign, which JSON does not allow.
   const text = String(Buffer.from(base64, 'base64')).replace(/\\./g, pair => (pair === '\\$' ? '$' : pair))
   try {
-    return v.parse(Policy, JSON.parse(text))
+    const parsed = JSON.parse(text)
+    // If the signer has not escaped a file's name, that name could replace conditions by repeating a member.
+    if (memberCountOf(text) === memberCountOf(JSON.stringify(parsed))) return v.parse(Policy, parsed)
   } catch {
-    throw s3Error('InvalidPolicyDocument', 'The policy must be JSON with a valid expiration and conditions.')
+    // refused below
   }
+  throw s3Error('InvalidPolicyDocument', 'The policy must be JSON with one expiration and valid conditions.')
+}
+
+function memberCountOf(json: string): number {
+  return json.replace(/"(?:[^"\\]|\\.)*"|[^:]/g, '').length
 }

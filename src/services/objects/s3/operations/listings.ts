@@ -124,7 +124,8 @@ async function listVersions(call: S3Call): Promise<HttpResponse> {
     KeyMarker: encode(after),
     VersionIdMarker: afterId ?? '',
     NextKeyMarker: encode(page.last),
-    NextVersionIdMarker: last && versionIdOf(last),
+    // `null` would not say where to go on, once the client has deleted that version.
+    NextVersionIdMarker: last && versionIdOf(last.isLatest ? last : { ...last, hasId: true }),
     MaxKeys: input.max,
     ...fieldsOf(page),
     '': page.items.map(item => ({

@@ -3,7 +3,7 @@
  * checksum. So the leader's command stays short.
  */
 import type { HttpResponse } from '../../../../base/http.ts'
-import { s3Error } from '../../state/errors.ts'
+import { isS3Error, s3Error } from '../../state/errors.ts'
 import type { BucketReader } from '../../state/machine.ts'
 import type { Checksum, Part, Upload } from '../../state/model.ts'
 import type { Found } from '../../state/objects.ts'
@@ -157,7 +157,13 @@ async function complete(call: S3Call): Promise<HttpResponse> {
     const parts = await requireParts(call, reader, listed)
     const checksum = await checksumOf(call, upload, parts)
     const [blobIds, conditions] = [parts.map(({ id }) => id), writeConditionsOf(headers)]
-    return bucket.write('completeUpload', { ...address, etag, checksum, blobIds, conditions, cause })
+    const completion = { ...address, etag, checksum, blobIds, conditions, cause }
+    return bucket.write('completeUpload', completion).catch(error => {
+      // A late retry has replaced a part since it was read, probably by the same bytes. SDKs repeat a 503.
+      throw isS3Error(error, 'InvalidPart')
+        ? s3Error('ServiceUnavailable', 'A part has just changed.')
+        : error
+    })
   })
   const { content } = found.version
   // Another request has completed the upload with other parts.

@@ -170,6 +170,9 @@ test('a lifecycle comes back as it was sent, and its leader deletes what has exp
       [line, {}, 'InvalidArgument', rulesOf(rule.replace('T00', 'T01'))],
       [line, {}, 'InvalidArgument', rulesOf(`${rule}</Rule><Rule>${rule}`)],
       [line, {}, 'MalformedXML', rulesOf(rule.replace(/<\/?And>/g, ''))],
+      [line, {}, 'MalformedXML', rulesOf(rule.replace(filter, '<Filter>a</Filter>'))],
+      [line, {}, 'MalformedXML', rulesOf(rule.replace(/<\/?Prefix>/g, ''))],
+      [line, {}, 'MalformedXML', rulesOf(rule.replace('>a<', '><Value>a</Value><'))],
       [line, {}, '200', rulesOf(rule)],
     ])
     expect((await s3('GET /one?lifecycle')).all('Rule')).toEqual([rule])
@@ -192,4 +195,28 @@ test('a deletion with a condition adds no delete marker where there is no object
       ['DELETE /one/k', { 'if-match': '*' }, '204'],
     ])
     expect((await s3('GET /one?versions')).all('DeleteMarker')).toHaveLength(1)
+  }))
+
+test('a listing of versions goes on after a null version that its client has deleted', () =>
+  playS3(async s3 => {
+    for (const line of ['PUT /one', 'PUT /one/k', 'PUT /one/l']) await s3(line)
+    await s3('PUT /one?versioning', { body: VERSIONING })
+    await s3('PUT /one/k')
+    const [marker] = (await s3('GET /one?versions&max-keys=2')).all('NextVersionIdMarker')
+    await s3('DELETE /one/k?versionId=null')
+    expect((await s3(`GET /one?versions&key-marker=k&version-id-marker=${marker}`)).all('Key')).toEqual(['l'])
+  }))
+
+test('a completion can be repeated if a late retry of a part overtakes it', () =>
+  playS3(async s3 => {
+    await s3('PUT /one')
+    const path = `/one/k?uploadId=${(await s3('POST /one/k?uploads')).all('UploadId')[0]}`
+    const part = `<Part><PartNumber>1</PartNumber><ETag>${ETAG}</ETag></Part>`
+    const upload = () => s3(`PUT ${path}&partNumber=1`, { body: DIGITS })
+    const complete = () =>
+      s3(`POST ${path}`, { body: `<CompleteMultipartUpload>${part}</CompleteMultipartUpload>` })
+    await upload()
+    const [, overtaken] = await Promise.all([upload(), complete()])
+    expect([overtaken.code, (await complete()).status]).toEqual(['ServiceUnavailable', 200])
+    expect((await s3('GET /one/k')).text).toBe(DIGITS)
   }))

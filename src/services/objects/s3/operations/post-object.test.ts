@@ -81,6 +81,17 @@ test.each<[string, string | undefined, unknown[], Fields, string?]>([
   expect(await outcomeOf(() => void checkPolicy(all, NOW_MS))).toBe(code)
 })
 
+test.each([
+  ['a:b', undefined],
+  ['k"}],"\\u0063onditions":[{"bucket":"b"},{"key":"a:b', 'InvalidPolicyDocument'],
+  ['k","key":"a:b', 'InvalidPolicyDocument'],
+  ['a:b"}],"other":[{"a":"', 'InvalidPolicyDocument'],
+])('a policy whose signer has not escaped the key %s yields %s', async (key, code) => {
+  const text = `{"expiration":"2999-01-01T00:00:00Z","conditions":[{"bucket":"b"},{"key":"${key}"}]}`
+  const all = new Map(Object.entries({ ...BUCKET, key: 'a:b', policy: btoa(text) }))
+  expect(await outcomeOf(() => void checkPolicy(all, NOW_MS))).toBe(code)
+})
+
 const V4 = {
   'x-amz-algorithm': 'AWS4-HMAC-SHA256',
   'x-amz-credential': `${KEY_ID}/${SCOPE}`,
