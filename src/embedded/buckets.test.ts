@@ -29,7 +29,7 @@ test.each([
 ])('%s has the buckets of its options, and a reset empties them', async (_, start) => {
   await using started = await start()
   const s3 = clientOf(started)
-  expect(started.env.AWS_ENDPOINT_URL_S3).toBe(started.s3.endpoint)
+  expect(started.env).toMatchObject({ AWS_ENDPOINT_URL_S3: started.s3.endpoint, AWS_REGION: 'us-east-1' })
   await s3.createBucket({ Bucket: 'other' })
   for (const keepClients of [true, false]) {
     await s3.putObject({ Bucket, Key: 'a', Body: Buffer.alloc(600_000) })

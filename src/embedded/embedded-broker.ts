@@ -79,8 +79,8 @@ export interface EmbeddedBroker extends Contents {
    * Environment variables for other processes: KAFKA_BROKERS, KAFKA_BOOTSTRAP_SERVERS and LOGGERHEAD_BROKERS
    * have the address. With the option `schemaRegistry`, SCHEMA_REGISTRY_URL and LOGGERHEAD_SCHEMA_REGISTRY
    * have its URL. With the option `events`, LOGGERHEAD_EVENTS_URL has that of the event bus. With S3,
-   * AWS_ENDPOINT_URL_S3, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY lead Amazon's SDKs there. With the
-   * option `control`, LOGGERHEAD_CONTROL has what `connectBroker` needs.
+   * AWS_ENDPOINT_URL_S3, AWS_REGION, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY lead Amazon's SDKs there.
+   * With the option `control`, LOGGERHEAD_CONTROL has what `connectBroker` needs.
    */
   readonly env: Readonly<Record<string, string>>
   /** Injects errors, delays and dropped connections into the requests that you choose. */
@@ -164,6 +164,7 @@ export function envOf(brokers: readonly Embedded[]): Record<string, string> {
     ...(bus && { LOGGERHEAD_EVENTS_URL: bus }),
     ...(s3 && {
       AWS_ENDPOINT_URL_S3: s3.endpoint,
+      AWS_REGION: s3.region,
       AWS_ACCESS_KEY_ID: s3.credentials.accessKeyId,
       AWS_SECRET_ACCESS_KEY: s3.credentials.secretAccessKey,
     }),

@@ -34,7 +34,7 @@ The command finds the broker in KAFKA_BROKERS, KAFKA_BOOTSTRAP_SERVERS and LOGGE
 LOGGERHEAD_CONTROL, connectBroker() of the package can read records, inject faults and reset the broker.
 With --schema-registry, SCHEMA_REGISTRY_URL and LOGGERHEAD_SCHEMA_REGISTRY have the URL of the registry.
 With --events, LOGGERHEAD_EVENTS_URL has the URL of the event bus.
-With --s3 or --bucket, AWS_ENDPOINT_URL_S3, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY lead to S3.
+With --s3 or --bucket, AWS_ENDPOINT_URL_S3, AWS_REGION, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are set.
 
 Examples:
   loggerhead run -- npm test

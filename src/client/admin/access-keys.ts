@@ -10,7 +10,7 @@ import type { KafkaClient } from '../kafka-client.ts'
 /** These responses have no field for a message. */
 const REASONS: Readonly<Record<number, string>> = {
   [ErrorCode.DELEGATION_TOKEN_AUTH_DISABLED]:
-    'with logins or access rules, keys need a secret of the cluster',
+    'with logins or access rules, keys need a secret: set delegation.token.secret.key on all nodes',
   [ErrorCode.DELEGATION_TOKEN_NOT_FOUND]: 'there is no such access key that this user may delete',
   [ErrorCode.POLICY_VIOLATION]: 'the user or the cluster has too many access keys: delete some',
   [ErrorCode.UNSUPPORTED_VERSION]: 'access keys need a higher feature level: run loggerhead cluster upgrade',

@@ -84,6 +84,8 @@ test('a page can use an open port only as CORS rules and policies allow', () =>
         ['GET /site/a', image, 403],
         ['GET /site/pub/a', image, 200],
         [presigned, image, 403],
+        [presigned, { ...image, referer: 'http://localhost:3000/' }, 200],
+        [presigned, { ...image, referer: 'http://127.0.0.1.evil.org/' }, 403],
         [presigned, { ...image, 'sec-fetch-site': 'same-site' }, 200],
         [presigned, { ...image, 'sec-fetch-dest': 'document' }, 200],
         ['GET /a', { ':authority': 'site.s3.example.com' }, 200],

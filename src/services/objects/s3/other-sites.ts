@@ -11,6 +11,8 @@ import { isOfOtherSite } from '../../port.ts'
 import type { Right } from './operation.ts'
 import type { S3Request } from './request.ts'
 
+const LOCAL_PAGE = /^https?:\/\/(localhost|127\.0\.0\.1|\[::1\])(:\d+)?\//
+
 export function isForeign({ headers }: S3Request): boolean {
   return isOfOtherSite(name => headers.get(name), headers.get('host')!)
 }
@@ -27,10 +29,12 @@ export function mayUseOpenPort(
   if (bucketName !== request.bucketName) return false
   if (hasCorsRule) return right !== 'ALTER_CONFIGS'
   // Anybody can presign for an open port. A link shows its object only to the user, and a page on another
-  // port of this machine is the user's own.
+  // port of this machine is the user's own. For a browser, localhost and 127.0.0.1 are two sites.
   const isPresigned = query.has('X-Amz-Signature') || query.has('Signature')
   const isHarmless =
-    headers.get('sec-fetch-dest') === 'document' || headers.get('sec-fetch-site') === 'same-site'
+    headers.get('sec-fetch-dest') === 'document' ||
+    headers.get('sec-fetch-site') === 'same-site' ||
+    LOCAL_PAGE.test(headers.get('referer') ?? '')
   return method === 'GET' && key !== '' && isPresigned && isHarmless
 }
 

@@ -18,7 +18,7 @@ export const ERRORS = {
   IncompleteBody: [400, 'The body is shorter than the request has announced.'],
   InsufficientStorage: [507, 'The disk of the bucket is full.'],
   InternalError: [500, 'The broker cannot answer this request. Its log says why.'],
-  InvalidAccessKeyId: [403, 'The access key does not exist.'],
+  InvalidAccessKeyId: [403, 'The access key does not exist. Create one with loggerhead s3 key create.'],
   InvalidArgument: [400, 'An argument is not valid.'],
   InvalidBucketName: [400, 'A bucket needs a name of 3 to 63 small letters, digits, dots and hyphens.'],
   InvalidDigest: [400, 'The Content-MD5 is not an MD5 in base64.'],

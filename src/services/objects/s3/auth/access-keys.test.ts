@@ -74,6 +74,7 @@ test('without keys only this machine is served, and a key that needed no login e
     expect(await early('GET /photos/a', { from: '10.0.0.9' })).toBe('InvalidAccessKeyId')
     await expect(createAccessKey(cluster.client)).rejects.toMatchObject({
       error: 'DELEGATION_TOKEN_AUTH_DISABLED',
+      message: expect.stringContaining('set delegation.token.secret.key'),
     })
   }))
 
