@@ -77,6 +77,6 @@ s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enab
 first, _ = [s3.put_object(Bucket=bucket, Key="v", Body=body)["VersionId"] for body in [b"first", b"second"]]
 say("versions", *[read("v", VersionId=one["VersionId"]) for one in s3.list_object_versions(Bucket=bucket)["Versions"]])
 s3.delete_object(Bucket=bucket, Key="v")
-say("behind a delete marker", code_of(s3.get_object, Key="v"), read("v", VersionId=first))
+say("after a delete marker", code_of(s3.get_object, Key="v"), read("v", VersionId=first))
 boto3.resource("s3").Bucket(bucket).object_versions.delete()
 s3.delete_bucket(Bucket=bucket)

@@ -46,7 +46,7 @@ export const boto3 = library(
     'presigned PUT': '200 sent',
     'changed presigned URL': '403',
     versions: 'second first',
-    'behind a delete marker': 'NoSuchKey first',
+    'after a delete marker': 'NoSuchKey first',
   },
 )
 

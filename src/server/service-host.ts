@@ -96,6 +96,7 @@ function rightsOf({ context }: Broker): Pick<ServiceHost, Rights> {
     authorizeBlobLog: (principal, ...rest) => isGrantedByRules(askingOf(context, principal), ...rest),
     accessKeys: {
       areNeeded: () => context.cluster.metadata.accessKeys.size > 0 || isProtected(context),
+      areFree: () => !isProtected(context),
       find: accessKeyId => findAccessKey(context, accessKeyId),
     },
     hasListenerFor: clientHost => listenersOf(clientHost, context).reachable.length > 0,

@@ -206,6 +206,8 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
   readonly accessKeys: {
     /** Returns whether the cluster has a key, logins or access rules. */
     areNeeded(): boolean
+    /** Returns whether every client of Kafka can create one, for lack of logins and access rules. */
+    areFree(): boolean
     find(accessKeyId: string): { readonly user: string; readonly secret: string } | undefined
   }
   /** Returns whether a Kafka listener serves a client's address. If not, the client must reach no topic. */

@@ -46,7 +46,7 @@ function logIn({ cluster }: ConsoleScene, user: string, password = passwordOf(us
   })
 }
 
-test('without keys only this machine is served, and a key that needed no login ends with access rules', () =>
+test('without keys only this machine is served, and a key that needed no login ends with a fixed key or access rules', () =>
   playS3(async (s3, scene) => {
     const { cluster } = scene
     const codes = async () => [
@@ -70,6 +70,8 @@ test('without keys only this machine is served, and a key that needed no login e
     }
     await restart({})
     expect(await early('GET /photos/a', { from: '10.0.0.8' })).toBe(200)
+    await restart({ 'loggerhead.s3.access.key': 'app', 'loggerhead.s3.secret.key': 'change-this' })
+    expect(await early('GET /photos/a', { from: '10.0.0.10' })).toBe('InvalidAccessKeyId')
     await restart({ ...AUTHORIZER, 'allow.everyone.if.no.acl.found': true })
     expect(await early('GET /photos/a', { from: '10.0.0.9' })).toBe('InvalidAccessKeyId')
     await expect(createAccessKey(cluster.client)).rejects.toMatchObject({

@@ -7,6 +7,7 @@
 import type { HttpRequest } from '../../../../base/http.ts'
 import { canonicalIp, isLoopbackIp } from '../../../../base/ip-address.ts'
 import type { ServiceHost } from '../../../service.ts'
+import { s3Error } from '../../state/errors.ts'
 
 interface Host extends Pick<ServiceHost, 'accessKeys'> {
   readonly settings: { value(name: `loggerhead.s3.${'access' | 'secret'}.key`): unknown }
@@ -36,7 +37,15 @@ export function keyLookupFor(host: Host, request: Pick<HttpRequest, 'clientHost'
     find(accessKeyId) {
       const secret = settings.value('loggerhead.s3.secret.key')
       const isFixed = secret && accessKeyId === settings.value('loggerhead.s3.access.key')
-      return isFixed ? { user: accessKeyId, secret: String(secret) } : accessKeys.find(accessKeyId)
+      if (isFixed) return { user: accessKeyId, secret: String(secret) }
+      const key = accessKeys.find(accessKeyId)
+      // Otherwise whoever reaches the Kafka port could get around the fixed key's secret.
+      if (key && secret && accessKeys.areFree())
+        throw s3Error(
+          'InvalidAccessKeyId',
+          'Beside the fixed key, others count only if the cluster has logins or access rules.',
+        )
+      return key
     },
   }
 }
