@@ -275,7 +275,13 @@ export class LsmEngine implements KeyValueEngine {
 
   /** Flushes all entries that are in memory at the time of the call. */
   async #flushAll(): Promise<void> {
+    // On a full disk, each try would otherwise add a full memtable, until the gate refuses all writes.
+    if (this.#memtables.fullCount > 1) await this.#flushFull()
     if (this.#memtables.active.batchBytes > 0) this.#rotate()
+    await this.#flushFull()
+  }
+
+  async #flushFull(): Promise<void> {
     const newestFull = this.#memtables.all[1]
     if (!newestFull) return
     const { lastSequence } = newestFull

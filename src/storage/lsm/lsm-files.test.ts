@@ -206,6 +206,21 @@ test('a snapshot keeps its view through flushes and compactions, and its version
   await engine.close()
 })
 
+test('syncs that fail on a full disk do not use up the room for writes in memory', async () => {
+  const disk = emptyDisk()
+  const engine = await open(disk, { isLogged: false })
+  const heal = disk.fail({ on: 'write', path: /\.table$/, code: 'ENOSPC', times: Number.POSITIVE_INFINITY })
+  for (let i = 0; i < 10; i++) {
+    await engine.write([put(keyOf(i), Buffer.from('kept'))])
+    await expect(engine.sync()).rejects.toMatchObject({ code: 'ENOSPC' })
+  }
+  heal()
+  await engine.sync()
+  expect(engine.shape?.()).toMatchObject({ memtableBytes: [expect.any(Number)] })
+  expect(String(await engine.get(keyOf(9)))).toBe('kept')
+  await engine.close()
+})
+
 test('when tables have no room on the disk, writers get ENOSPC, nothing is lost, and writes succeed again later', async () => {
   const disk = emptyDisk()
   const engine = await open(disk)
