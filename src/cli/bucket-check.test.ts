@@ -49,4 +49,8 @@ test('check names the versions whose chunks the log lacks, and no deleted object
     'bucket uploads: the object "plain" lacks 1 of 3 chunks',
     `bucket uploads: the object "old" (version ${VersionId}) lacks 1 of 3 chunks`,
   ])
+
+  // No CRC covers the offset of a batch. The check of the log reports this damage.
+  writeFileSync(path, log.fill(0x7f, 0, 1))
+  expect(await find()).toEqual([])
 })

@@ -51,7 +51,9 @@ export async function* batchesOf(
     while (at < length) {
       const reach = at + batchBytes(window, at, length)
       if (reach > length && !isLast && position + reach <= size) break
-      const damage = findDamage(window, at, length)
+      // The CRC does not cover the offset.
+      const damage =
+        findDamage(window, at, length) ?? (!batch.hasPlausibleOffset(window, at) && 'its offset is invalid')
       if (damage) {
         const format = findOtherFormat(window, at, length, nextOffset)
         if (format) throw otherFormatError(file.path, position + at, format)
