@@ -14,7 +14,7 @@ export const blobMachine = bucketMachine
 
 export async function open(host: ServiceHost<typeof settings>): Promise<Service<BucketMachine>> {
   const buckets = await host.blobLogs<BucketMachine>()
-  const context = { host, buckets, blobWriter: new BlobWriter(host.random) }
+  const context = { host, buckets, blobWriter: new BlobWriter(host.random), downloads: new Set<object>() }
   const server = new S3Server(context)
   void warnOfOwnEndpoint(host)
   const jobs = [sweeping, discarding, expiring(host.turnBudget), finishingDeletion]

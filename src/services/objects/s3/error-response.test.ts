@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { CorruptionError } from '../../../base/disk.ts'
 import { HttpError } from '../../../base/http.ts'
 import { silentLogger } from '../../../base/logger.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
@@ -11,6 +12,8 @@ test.each<[Error, number, string]>([
   [new KafkaError('UNKNOWN_TOPIC_ID'), 404, 'NoSuchBucket'],
   [new KafkaError('UNSUPPORTED_VERSION', 'run the upgrade'), 501, 'run the upgrade'],
   [new HttpError({ status: 408 }), 400, 'RequestTimeout'],
+  [Object.assign(new Error('secret'), { code: 'ENOSPC' }), 507, 'InsufficientStorage'],
+  [new CorruptionError('/secret', 0, 'wrong CRC'), 500, 'is damaged'],
   [new TypeError('secret'), 500, 'InternalError'],
   [s3Error('NoSuchKey', undefined, { Key: '<' }), 404, '<Key>&lt;</Key><RequestId>id</RequestId>'],
 ])('%s becomes status %i with %s', (error, status, text) => {

@@ -3,6 +3,7 @@
  * The text of an unexpected error goes only to the log, because it may have secrets.
  */
 import { isError } from '../../../base/built-ins.ts'
+import { CorruptionError, hasCode } from '../../../base/disk.ts'
 import { HttpError, type HttpResponse } from '../../../base/http.ts'
 import type { Logger } from '../../../base/logger.ts'
 import { Refusal } from '../../../blob-log/blob-log.ts'
@@ -34,6 +35,8 @@ export function refusalFor(error: unknown, logger: Logger): Refusal {
     const code = CODES[error.error] ?? 'ServiceUnavailable'
     return s3Error(code, code === 'NoSuchBucket' ? undefined : error.message)
   }
+  if (hasCode(error, 'ENOSPC')) return s3Error('InsufficientStorage')
+  if (error instanceof CorruptionError) return s3Error('InternalError', 'The log of the bucket is damaged.')
   if (isError(error) && ['AbortError', 'ConnectionError'].includes(error.name))
     return s3Error('ServiceUnavailable')
   const fields = { event: 'unknown-error', stack: isError(error) ? error.stack : String(error) }

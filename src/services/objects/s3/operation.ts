@@ -14,6 +14,8 @@ export interface S3Context {
   readonly host: ServiceHost<typeof settings>
   readonly buckets: Buckets
   readonly blobWriter: BlobWriter
+  /** The views of the downloads that are being sent. */
+  readonly downloads: Set<object>
 }
 
 /** An operation of Kafka's access rules, on the topic of a bucket. */

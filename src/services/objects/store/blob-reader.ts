@@ -24,6 +24,7 @@ export async function* readContent(
   content: Content,
   start = 0,
   end = content.size,
+  mayReadAhead = () => true,
 ): AsyncGenerator<Buffer> {
   const ahead: Promise<Buffer>[] = []
   for (const extent of await readExtents(reader, content, start)) {
@@ -37,7 +38,7 @@ export async function* readContent(
       const reading = readWithinChunk(reader, extent.id, from, to)
       reading.catch(() => {}) // the client may go before its turn
       ahead.push(reading)
-      if (ahead.length > READ_AHEAD) yield await ahead.shift()!
+      while (ahead.length > (mayReadAhead() ? READ_AHEAD : 0)) yield await ahead.shift()!
     }
   }
   for (const reading of ahead) yield await reading

@@ -7,6 +7,7 @@
  */
 import type { Random } from '../../../base/random.ts'
 import { Semaphore } from '../../../base/semaphore.ts'
+import { s3Error } from '../state/errors.ts'
 import { ID_BYTES } from '../state/keys.ts'
 import type { Bucket } from '../state/machine.ts'
 import { CHUNK_BYTES } from '../state/model.ts'
@@ -14,6 +15,8 @@ import { CHUNK_BYTES } from '../state/model.ts'
 /** Number of chunks that one upload, and all together, may have sent without an answer. */
 const UPLOAD_CHUNKS = 4
 const BROKER_CHUNKS = 32
+/** Each upload may hold a chunk that is not full yet. With HTTP/2, no limit of connections bounds them. */
+const UPLOADS_MAX = 1_000
 
 /** A blob whose stream has ended. `data` is its last chunk. */
 export interface WrittenBlob {
@@ -25,6 +28,7 @@ export interface WrittenBlob {
 export class BlobWriter {
   readonly #random: Random
   readonly #inFlight = new Semaphore(BROKER_CHUNKS)
+  #uploads = 0
 
   constructor(random: Random) {
     this.#random = random
@@ -43,11 +47,13 @@ export class BlobWriter {
     body: AsyncIterable<Buffer> | Iterable<Buffer>,
     finish: (blob: WrittenBlob) => Promise<Result>,
   ): Promise<Result> {
+    if (this.#uploads >= UPLOADS_MAX) throw s3Error('SlowDown', 'This broker has too many uploads.')
     const id = this.#random.bytes(ID_BYTES).toString('hex')
     const sent: Promise<void>[] = []
     let chunk = 0
     let parts: Buffer[] = []
     let bytes = 0
+    this.#uploads++
     try {
       for await (let part of body) {
         while (bytes + part.length > CHUNK_BYTES) {
@@ -76,6 +82,8 @@ export class BlobWriter {
           .then(() => bucket.write('discardBlob', { id }))
           .catch(() => {})
       throw error
+    } finally {
+      this.#uploads--
     }
   }
 }

@@ -25,8 +25,8 @@ import {
 import { addressOf, withReader } from './calls.ts'
 import { partNumberOf, partPageOf } from './multipart.ts'
 
-/** A download asks for memory once for this many bytes. So slow clients take turns with others. */
-const WINDOW_BYTES = 8 * CHUNK_BYTES
+/** With more downloads, none reads ahead. Each then holds one chunk, and waits for no client but its own. */
+const FEW_DOWNLOADS = 32
 const OBJECT_ATTRIBUTES = ['ETag', 'Checksum', 'ObjectParts', 'StorageClass', 'ObjectSize']
 
 const parameters = ['versionId', 'partNumber', ...STANDARD_HEADERS.map(name => `response-${name}`)]
@@ -73,11 +73,18 @@ async function download(call: S3Call): Promise<HttpResponse> {
     return {
       ...head,
       async body(write) {
+        const { downloads, signal } = call
+        downloads.add(reader)
         try {
           while (first.length > 0) await write(first.shift()!)
-          for (let from = firstEnd; from < end && !call.signal.aborted; from += WINDOW_BYTES)
-            await write(readContent(reader, content, from, Math.min(end, from + WINDOW_BYTES)))
+          if (signal.aborted) return
+          const areFew = () => downloads.size <= FEW_DOWNLOADS
+          for await (const part of readContent(reader, content, firstEnd, end, areFew)) {
+            await write(part)
+            if (signal.aborted) return
+          }
         } finally {
+          downloads.delete(reader)
           reader.close()
         }
       },

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { ManualClock } from '../../../../../test/support/manual-clock.ts'
 import { MemoryBucket } from '../../../../../test/support/memory-bucket.ts'
 import { TurnBudget } from '../../../../base/clock.ts'
@@ -12,8 +12,8 @@ import type { S3Call } from '../operation.ts'
 import { copyOperations } from './copies.ts'
 import { downloadOperations } from './downloads.ts'
 
-/** Stores an object of three chunks. The bucket counts its views, and opens them when `gate` resolves. */
-async function setUp(lostChunk?: number) {
+/** Stores an object. The bucket counts its views, and opens them when `gate` resolves. */
+async function setUp(lostChunk?: number, chunks = 3) {
   const [memory, clock, gone] = [new MemoryBucket(), new ManualClock(), new AbortController()]
   const scene = { views: 0, gate: Promise.resolve(), clock, gone, sent: '' }
   const open = async () => {
@@ -23,21 +23,25 @@ async function setUp(lostChunk?: number) {
   }
   const bucket = { write: memory.write, open } as unknown as Bucket
   const blobWriter = new BlobWriter(new SeededRandom(1))
-  const { version } = await blobWriter.write(bucket, [Buffer.alloc(3 * CHUNK_BYTES)], ({ data, ...blob }) =>
-    bucket.write('putObject', {
-      key: 'k',
-      content: { ...blob, etag: '' },
-      data,
-      headers: {},
-      via: 'Put',
-      cause: {},
-    }),
+  const { version } = await blobWriter.write(
+    bucket,
+    [Buffer.alloc(chunks * CHUNK_BYTES)],
+    ({ data, ...blob }) =>
+      bucket.write('putObject', {
+        key: 'k',
+        content: { ...blob, etag: '' },
+        data,
+        headers: {},
+        via: 'Put',
+        cause: {},
+      }),
   )
   if (lostChunk !== undefined)
     memory.set(chunkKey(version.content.id, lostChunk).toString('latin1'), undefined)
   const call = {
     host: { clock, turnBudget: new TurnBudget(clock) },
     blobWriter,
+    downloads: new Set(),
     buckets: { find: async () => bucket },
     bucket: async () => bucket,
     authorize: async () => {},
@@ -49,7 +53,6 @@ async function setUp(lostChunk?: number) {
   } as unknown as S3Call
   const write: WritePart = async part => {
     if (typeof part === 'string') scene.sent += part
-    else if (Symbol.asyncIterator in part) await Array.fromAsync(part)
   }
   const drain = ({ body }: { body?: unknown }) => (body as (write: WritePart) => Promise<void>)(write)
   return Object.assign(scene, { call, drain })
@@ -65,6 +68,36 @@ test('a download closes its view if a chunk is lost or its client goes, and fail
   left.gone.abort()
   await left.drain(response)
   expect([first.views, last.views, left.views]).toEqual([0, 0, 0])
+})
+
+test('beside many others, a download that nobody reads holds one chunk, and no shared memory', async () => {
+  const { call } = await setUp(undefined, 5)
+  const reads = vi.spyOn(await (await call.bucket()).open(), 'read')
+  const bucket = { open: async () => ({ read: reads, close() {} }) } as unknown as Bucket
+  const readsOfStalled = async () => {
+    const { body } = await downloadOperations[0]!.handle({ ...call, bucket: async () => bucket })
+    reads.mockClear()
+    const { promise, resolve } = Promise.withResolvers<unknown>()
+    let parts = 0
+    void (body as (write: WritePart) => Promise<void>)(async part => {
+      if (++parts === 2) await new Promise(() => resolve(part))
+    })
+    expect(Buffer.isBuffer(await promise)).toBe(true)
+    return reads.mock.calls.length
+  }
+  for (let i = 0; i < 32; i++) expect(await readsOfStalled()).toBe(3)
+  expect(await readsOfStalled()).toBe(1)
+})
+
+test('a broker takes 1,000 uploads at a time', async () => {
+  const { call } = await setUp()
+  const [bucket, gate] = [await call.bucket(), Promise.withResolvers<void>()]
+  const upload = () => call.blobWriter.write(bucket, [], () => gate.promise)
+  const stalled = Array.from({ length: 1_000 }, upload)
+  const refused = expect(upload()).rejects.toMatchObject({ code: 'SlowDown' })
+  gate.resolve()
+  await Promise.all([...stalled, refused])
+  await upload()
 })
 
 test.each([
