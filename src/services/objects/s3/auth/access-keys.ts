@@ -39,7 +39,7 @@ export function keyLookupFor(host: Host, request: Pick<HttpRequest, 'clientHost'
       const isFixed = secret && accessKeyId === settings.value('loggerhead.s3.access.key')
       if (isFixed) return { user: accessKeyId, secret: String(secret) }
       const key = accessKeys.find(accessKeyId)
-      // Otherwise whoever reaches the Kafka port could get around the fixed key's secret.
+      // Otherwise any client of the Kafka port could get around the fixed key's secret.
       if (key && secret && accessKeys.areFree())
         throw s3Error(
           'InvalidAccessKeyId',
