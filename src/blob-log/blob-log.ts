@@ -99,7 +99,7 @@ export interface BlobLog<Machine extends BlobMachine> {
   readonly topic: string
   /** The id of its topic. A later log with the same name has another one. */
   readonly id: string
-  /** Runs a command, and resolves when a majority has its records. */
+  /** Runs a command, and resolves when a majority has its records. Only then may the caller change `data`. */
   readonly write: Call<Machine['commands']>
   readonly read: Call<Machine['queries']>
   /** Opens a view with all writes that have ended before. Close it. */

@@ -6,6 +6,7 @@
  * has compacted away a record whose successor is still to come. Until that is applied, the key has an old
  * value.
  */
+import type { BufferPool } from '../base/buffer-pool.ts'
 import type { Clock, TurnBudget } from '../base/clock.ts'
 import type { Subscribers } from '../base/subscribers.ts'
 import type { PartitionReplicatedLog } from '../cluster/partitions/partition-replicated-log.ts'
@@ -23,6 +24,7 @@ export interface BlobReplicaOptions extends Pick<GarbageCollectorOptions, 'clean
   readonly state: PartitionState
   readonly machine: BlobMachine
   readonly room: Room
+  readonly pool: BufferPool
   readonly clock: Clock
   readonly turnBudget: TurnBudget
 }

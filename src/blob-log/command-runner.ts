@@ -7,6 +7,7 @@
  *   decision that rests on records which it lacks.
  * - An answer leaves when all that its command has seen is committed, even if it is a refusal.
  */
+import type { BufferPool, BufferRef } from '../base/buffer-pool.ts'
 import { type Clock, type TurnBudget, withinTime } from '../base/clock.ts'
 import { Queue } from '../base/queue.ts'
 import { Semaphore } from '../base/semaphore.ts'
@@ -19,7 +20,7 @@ import type { KeyedRecord } from '../protocol/logged-entry.ts'
 import { buildBatch } from '../protocol/record.ts'
 import type { Entry, KeyRange } from '../storage/engine.ts'
 import type { BlobIndex } from './blob-index.ts'
-import { Refusal, type Transaction, type View } from './blob-log.ts'
+import { type BlobMachine, Refusal, type Transaction, type View } from './blob-log.ts'
 
 /** Commands wait while the records that are not applied yet have this size, or are this many. */
 const UNAPPLIED_BYTES_MAX = 8 << 20
@@ -40,10 +41,15 @@ export interface CommandRunnerOptions {
   readonly partition: Partition
   readonly index: BlobIndex
   readonly replay: Replay
+  readonly machine: Pick<BlobMachine, 'isData'>
   readonly room: Room
+  readonly pool: BufferPool
   readonly clock: Clock
   readonly turnBudget: TurnBudget
 }
+
+/** Stands for data that is appended. Its caller may use the buffer again. */
+const IN_LOG = Buffer.alloc(0)
 
 /** Records by their keys in Latin-1. */
 type Records = Map<string, KeyedRecord>
@@ -91,7 +97,7 @@ export class CommandRunner {
   }
 
   async #decide<Output>(command: (transaction: Transaction) => Promise<Output>, deadline: number) {
-    const { partition, index, room, clock, turnBudget } = this.#options
+    const { index, room, clock, turnBudget } = this.#options
     await turnBudget.pause()
     if (clock.mono() >= deadline) throw timedOut()
     await this.#prepare()
@@ -109,17 +115,31 @@ export class CommandRunner {
       transaction.records.clear()
       return error
     })
-    const { records, nowMs: timestamp } = transaction
+    const { records } = transaction
     if (records.size === 0) return { outcome, records, committed: this.#confirm(term, end) }
-    const batch = buildBatch(Array.from(records.values(), ({ key, value }) => ({ key, value, timestamp })))
-    const appended = await partition.appendAt(batch, term, end)
+    return { outcome, records, ...(await this.#append(transaction, term)) }
+  }
+
+  async #append({ records, nowMs: timestamp, offset }: WriteSet, term: number) {
+    const { partition, machine, room, pool } = this.#options
+    let ref: BufferRef | undefined
+    const allocate = (bytes: number) => {
+      ref = pool.acquire(bytes)
+      return ref.buffer.subarray(0, bytes)
+    }
+    const stamped = Array.from(records.values(), ({ key, value }) => ({ key, value, timestamp }))
+    const batch = buildBatch(stamped, { allocate })
+    const appended = await partition.appendAt(batch, term, offset, ref).finally(() => ref!.release())
     if (!appended) throw new KafkaError('NOT_COORDINATOR')
     room.noteWritten(batch.length)
-    this.#end = end + records.size
+    this.#end = offset + records.size
     this.#batches.push({ end: this.#end, bytes: batch.length, records })
     this.#unappliedBytes += batch.length
-    for (const [name, record] of records) this.#unapplied.set(name, record)
-    return { outcome, records, committed: appended.committed }
+    for (const [name, record] of records) {
+      if (record.value && machine.isData(record.key)) record.value = IN_LOG
+      this.#unapplied.set(name, record)
+    }
+    return appended
   }
 
   /** Waits until the index and the unapplied records together are the whole log. */
@@ -192,7 +212,9 @@ class WriteSet implements Transaction {
 
   async get(key: Buffer): Promise<Buffer | undefined> {
     const record = this.#find(key)
-    return record ? (record.value ?? undefined) : this.#index.get(key)
+    if (record && record.value !== IN_LOG) return record.value ?? undefined
+    if (record) await this.#applyAll()
+    return this.#index.get(key)
   }
 
   async has(key: Buffer): Promise<boolean> {

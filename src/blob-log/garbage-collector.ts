@@ -8,7 +8,7 @@
  * - No view that is older than the snapshot is open.
  * - A tombstone goes only after all earlier dead records, and only if every replica has it.
  */
-import type { Clock, Timer } from '../base/clock.ts'
+import type { Clock, Timer, TurnBudget } from '../base/clock.ts'
 import type { Partition } from '../cluster/partitions/partition.ts'
 import { readRecords } from '../protocol/record.ts'
 import { batchBytesOf, isControl } from '../protocol/record-batch.ts'
@@ -39,6 +39,7 @@ export interface GarbageCollectorOptions {
   readonly room: Room
   readonly cleaner: Pick<Cleaner, 'collectors' | 'wake'>
   readonly clock: Clock
+  readonly turnBudget: TurnBudget
 }
 
 /** The index at one moment, which waits until the older views have ended. */
@@ -105,8 +106,10 @@ export class GarbageCollector implements Collector {
     if (!views.endUpTo(mark.lastView, this.#limitsOf(log).isDiskFull)) return void this.#lookSoon()
     await index.sync().catch(error => this.#rethrow(error))
     return (environment, options) => {
+      // With the cleaner's rests, garbage would grow faster than it goes while clients overwrite objects.
+      const pause = () => this.#options.turnBudget.pause()
       const isStopped = () => this.#isClosed || options.isStopped()
-      const rewriter = new SegmentRewriter(log, environment, { ...options, isStopped })
+      const rewriter = new SegmentRewriter(log, environment, { ...options, isStopped, pause })
       const collecting = this.#collect(log, mark, rewriter, options.floor)
       this.#collecting = collecting.catch(() => {})
       return collecting

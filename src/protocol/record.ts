@@ -63,6 +63,8 @@ export interface BatchRecord {
 export interface BatchOptions {
   readonly compression?: CompressionName
   readonly compressionLevel?: number
+  /** Returns a buffer of exactly this size for the records. The default is new memory. */
+  readonly allocate?: (bytes: number) => Buffer
   readonly baseOffset?: number
   /**
    * Last offset of the batch. The default is the offset of the last record. If compaction has removed records
@@ -200,7 +202,7 @@ export function buildBatch(records: readonly RecordInput[], options: BatchOption
   const baseOffset = options.baseOffset ?? records[0]?.offset ?? 0
   const baseTimestamp = options.deleteHorizonMs ?? records[0]?.timestamp ?? NO_TIMESTAMP
   const headBytes = codec === Compression.none ? BATCH_HEADER_BYTES : 0
-  let bytes = writeRecords(records, baseOffset, baseTimestamp, headBytes)
+  let bytes = writeRecords(records, baseOffset, baseTimestamp, headBytes, options.allocate)
   if (codec !== Compression.none) bytes = withHeaderRoom(compress(codec, bytes, options.compressionLevel))
   const lastRecordOffset = records.at(-1)?.offset ?? baseOffset + Math.max(0, records.length - 1)
   bytes.writeInt32BE(bytes.length - BATCH_LENGTH_END, BATCH_LENGTH_AT)
@@ -237,13 +239,14 @@ function writeRecords(
   baseOffset: number,
   baseTimestamp: number,
   headBytes: number,
+  allocate: (bytes: number) => Buffer = Buffer.allocUnsafeSlow,
 ): Buffer {
   let total = headBytes
   for (const [index, record] of records.entries()) {
     const offsetDelta = (record.offset ?? baseOffset + index) - baseOffset
     total += recordBytes(record, (record.timestamp ?? NO_TIMESTAMP) - baseTimestamp, offsetDelta)
   }
-  const bytes = Buffer.allocUnsafeSlow(total)
+  const bytes = allocate(total)
   let at = headBytes
   for (const [index, record] of records.entries()) {
     const offsetDelta = (record.offset ?? baseOffset + index) - baseOffset

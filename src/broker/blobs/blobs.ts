@@ -5,6 +5,7 @@
  * Invariant: few bytes of calls are on their way to a broker at any time. They share a link with Raft, whose
  * messages must not wait for them.
  */
+import { BufferPool } from '../../base/buffer-pool.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import type { BlobLog, BlobLogs, BlobMachine } from '../../blob-log/blob-log.ts'
 import { BlobReplica } from '../../blob-log/blob-replica.ts'
@@ -29,6 +30,8 @@ import { BlobClient, type BlobRoutes } from './blob-client.ts'
 import { BlobEngines } from './blob-engines.ts'
 import { type BlobOwner, HostedReplica } from './hosted-replica.ts'
 
+/** The memory for batches that is kept for reuse. */
+const POOL_BYTES = 8 << 20
 const CALL_TIMEOUT_MS = 10_000
 /** The bytes of the calls to one broker that have no answer. A query counts as a part of a large answer. */
 const WINDOW_BYTES = 2 << 20
@@ -37,6 +40,7 @@ const QUERY_BYTES = 128 << 10
 export class Blobs {
   readonly #context: BrokerContext
   readonly #engines: BlobEngines
+  readonly #pool = new BufferPool(POOL_BYTES)
   /** By the id of their topic. */
   readonly #hosted = new Map<string, HostedReplica>()
   readonly #windows = new Map<number, Semaphore>()
@@ -66,12 +70,19 @@ export class Blobs {
       noteWritten: (bytes: number) => space.wrote(partition.log.root, bytes),
     }
     const machine = owner.blobMachine
-    const replica = await BlobReplica.open({ log, state, machine, room, cleaner, clock, turnBudget }).catch(
-      async error => {
-        await release()
-        throw error
-      },
-    )
+    const replica = await BlobReplica.open({
+      log,
+      state,
+      machine,
+      room,
+      pool: this.#pool,
+      cleaner,
+      clock,
+      turnBudget,
+    }).catch(async error => {
+      await release()
+      throw error
+    })
     const client = this.#clientOf({ name, topicId }, machine)
     const onClose = () => {
       this.#hosted.delete(topicId)

@@ -438,13 +438,14 @@ export class Partition {
     batch: Buffer,
     term: number,
     endOffset: number,
+    ref: BufferRef | null = null,
   ): Promise<{ committed: Promise<void> } | undefined> {
     return this.#appends.run(async () => {
       if (!this.replica.isServing || term !== this.leaderEpoch) return undefined
       skipLostOffsets(this.replica, this.#clock)
       if (endOffset !== this.log.endOffset) return undefined
       if (this.replica.isReplicated) this.replica.followers?.requireInSync(this.rules.minInsyncReplicas)
-      const { flight } = this.replica.append(batch)
+      const { flight } = this.replica.append(batch, ref)
       return { committed: this.#whenAcked(flight.committed, this.log.endOffset, this.rules) }
     })
   }

@@ -5,6 +5,7 @@
  * - The last chunk travels with the command that names the blob. So a small object needs only that command.
  * - That command runs only if the stream has ended without an error, and all other chunks are committed.
  */
+import { BufferPool } from '../../../base/buffer-pool.ts'
 import type { Random } from '../../../base/random.ts'
 import { Semaphore } from '../../../base/semaphore.ts'
 import { s3Error } from '../state/errors.ts'
@@ -28,6 +29,8 @@ export interface WrittenBlob {
 export class BlobWriter {
   readonly #random: Random
   readonly #inFlight = new Semaphore(BROKER_CHUNKS)
+  /** V8 collects its whole heap after every few megabytes of new buffers. */
+  readonly #pool = new BufferPool(BROKER_CHUNKS * CHUNK_BYTES)
   #uploads = 0
 
   constructor(random: Random) {
@@ -57,15 +60,12 @@ export class BlobWriter {
     try {
       for await (let part of body) {
         while (bytes + part.length > CHUNK_BYTES) {
-          const data = Buffer.concat([...parts, part], CHUNK_BYTES)
+          if (sent.length === UPLOAD_CHUNKS) await sent.shift()
+          await this.#inFlight.acquire()
+          sent.push(this.#send(bucket, id, chunk++, [...parts, part]))
           part = part.subarray(CHUNK_BYTES - bytes)
           parts = []
           bytes = 0
-          if (sent.length === UPLOAD_CHUNKS) await sent.shift()
-          await this.#inFlight.acquire()
-          const sending = bucket.write('writeChunk', { id, chunk: chunk++, data })
-          sending.catch(() => {}).then(() => this.#inFlight.release())
-          sent.push(sending)
         }
         // A client that sends byte by byte must not cost an object for each.
         parts = parts.length < 256 ? parts : [Buffer.concat(parts)]
@@ -85,5 +85,19 @@ export class BlobWriter {
     } finally {
       this.#uploads--
     }
+  }
+
+  /** Sends the first bytes of some parts as a chunk. The caller has a permit of `#inFlight`. */
+  #send(bucket: Bucket, id: string, chunk: number, parts: readonly Buffer[]): Promise<void> {
+    const ref = this.#pool.acquire(CHUNK_BYTES)
+    let filled = 0
+    for (const part of parts) filled += part.copy(ref.buffer, filled)
+    const sending = bucket.write('writeChunk', { id, chunk, data: ref.buffer })
+    // After a failure, the command may still wait for its turn, so its buffer is not used again.
+    sending
+      .then(() => ref.release())
+      .catch(() => {})
+      .finally(() => this.#inFlight.release())
+    return sending
   }
 }
