@@ -74,6 +74,11 @@ export class TurnBudget {
     this.#clock = clock
   }
 
+  /** Returns a promise for the next turn, however much time is left in this one. */
+  yield(): Promise<void> {
+    return nextTurn(this.#clock)
+  }
+
   /** Returns a promise for the next turn if the time of this one is used up. Call it after each part. */
   pause(): Promise<void> | undefined {
     const now = this.#clock.mono()

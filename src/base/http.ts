@@ -25,6 +25,11 @@ export interface HttpRequest<Body = HttpBody> {
   readonly body: Body
   /** Aborted when nobody reads the response any more, for example because the client has gone. */
   readonly signal: AbortSignal
+  /**
+   * Frees a part of the body at once, after which it and all its slices are empty. Otherwise V8 would collect
+   * its whole heap after every few megabytes. Only HTTP/1.1 over a socket has this.
+   */
+  readonly free?: (part: Buffer) => void
   /** Closes the connection without a response. Only HTTP/1.1 over a socket has this. */
   readonly disconnect?: () => void
 }

@@ -9,6 +9,7 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
+import { freeNow } from '../buffer-pool.ts'
 import { subjectNameOf } from '../certificates/subject-name.ts'
 import { type Clock, TurnBudget } from '../clock.ts'
 import { HTTP1_CONNECTIONS_MAX, type Http1Limits, type HttpHandler, type HttpResponse } from '../http.ts'
@@ -139,6 +140,7 @@ export class Http1Server {
         headerNames: () => Object.keys(request.headers),
         body: bodyOf(body),
         signal: gone.signal,
+        free: freeOwn,
         disconnect: () => void response.destroy(),
       })
     } catch (error) {
@@ -194,6 +196,13 @@ export class Http1Server {
     await received.discard()
     response.end()
   }
+}
+
+const FREED_BYTES_MIN = 16 << 10
+
+/** Frees a large buffer, unless it shares its memory with others. */
+function freeOwn(part: Buffer): void {
+  if (part.length >= FREED_BYTES_MIN && part.length === part.buffer.byteLength) freeNow(part)
 }
 
 function writeHead(response: ServerResponse, status: number, headers: Reply['headers']): ServerResponse {

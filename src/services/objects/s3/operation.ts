@@ -65,7 +65,8 @@ export interface S3Call extends S3Context {
 
 /**
  * The decoded bytes of a body. If a signature, a checksum or the length is wrong, the iteration throws
- * instead of ending. A client with `Expect: 100-continue` sends the body when the iteration begins.
+ * instead of ending. A client with `Expect: 100-continue` sends the body when the iteration begins. A
+ * part is valid until the next one is asked for.
  */
 export interface Payload extends AsyncIterable<Buffer> {
   /** The size that the client has announced, if it has. */

@@ -131,7 +131,7 @@ export class S3Server {
         allows(host, principal, right, name) // only now is it a refusal for the log
         throw s3Error('AccessDenied', `${principal.user} needs the right ${right} on topic __bucket.${name}.`)
       },
-      payload: algorithm => openPayload(http.body, headers, signed, { budget, algorithm }),
+      payload: algorithm => openPayload(borrowedParts(http), headers, signed, { budget, algorithm }),
       readBody: bytesMax =>
         readPayload(http.body, headers, signed, { budget, bytesMax, ignoresChecksum: query.has('uploadId') }),
     }
@@ -161,5 +161,13 @@ export class S3Server {
     return isReplaced
       ? s3Error('ServiceUnavailable')
       : s3Error('NoSuchBucket', undefined, { BucketName: name })
+  }
+}
+
+/** Yields the parts of a body. Each is valid until the next one is asked for. */
+async function* borrowedParts({ body, free }: HttpRequest): AsyncGenerator<Buffer> {
+  for await (const part of body) {
+    yield part
+    free?.(part)
   }
 }

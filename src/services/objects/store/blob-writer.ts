@@ -3,9 +3,11 @@
  *
  * Invariants:
  * - The last chunk travels with the command that names the blob. So a small object needs only that command.
+ * - A part of the stream is copied before the next one is asked for, so the stream may free it then.
  * - That command runs only if the stream has ended without an error, and all other chunks are committed.
  */
-import { BufferPool } from '../../../base/buffer-pool.ts'
+import { assert } from '../../../base/assert.ts'
+import { BufferPool, type BufferRef } from '../../../base/buffer-pool.ts'
 import type { Random } from '../../../base/random.ts'
 import { Semaphore } from '../../../base/semaphore.ts'
 import { s3Error } from '../state/errors.ts'
@@ -47,34 +49,37 @@ export class BlobWriter {
    */
   async write<Result>(
     bucket: Bucket,
-    body: AsyncIterable<Buffer> | Iterable<Buffer>,
+    body: (AsyncIterable<Buffer> | Iterable<Buffer>) & { readonly size?: number | undefined },
     finish: (blob: WrittenBlob) => Promise<Result>,
   ): Promise<Result> {
     if (this.#uploads >= UPLOADS_MAX) throw s3Error('SlowDown', 'This broker has too many uploads.')
     const id = this.#random.bytes(ID_BYTES).toString('hex')
     const sent: Promise<void>[] = []
     let chunk = 0
-    let parts: Buffer[] = []
+    let ref = this.#pool.acquire(Math.min(CHUNK_BYTES, body.size ?? CHUNK_BYTES))
     let bytes = 0
     this.#uploads++
     try {
-      for await (let part of body) {
-        while (bytes + part.length > CHUNK_BYTES) {
-          if (sent.length === UPLOAD_CHUNKS) await sent.shift()
-          await this.#inFlight.acquire()
-          sent.push(this.#send(bucket, id, chunk++, [...parts, part]))
-          part = part.subarray(CHUNK_BYTES - bytes)
-          parts = []
-          bytes = 0
+      for await (const part of body) {
+        for (let copied = 0; copied < part.length; ) {
+          if (bytes === CHUNK_BYTES) {
+            if (sent.length === UPLOAD_CHUNKS) await sent.shift()
+            await this.#inFlight.acquire()
+            sent.push(this.#send(bucket, id, chunk++, ref))
+            ref = this.#pool.acquire(CHUNK_BYTES)
+            bytes = 0
+          }
+          assert(bytes < ref.buffer.length, 'a body is not longer than its size')
+          const count = part.copy(ref.buffer, bytes, copied)
+          copied += count
+          bytes += count
         }
-        // A client that sends byte by byte must not cost an object for each.
-        parts = parts.length < 256 ? parts : [Buffer.concat(parts)]
-        parts.push(part)
-        bytes += part.length
       }
       if (sent.length > 0) await Promise.all(sent)
-      const data = bytes === 0 ? undefined : parts.length === 1 ? parts[0] : Buffer.concat(parts)
-      return await finish({ id, size: chunk * CHUNK_BYTES + bytes, data })
+      const data = bytes === 0 ? undefined : ref.buffer.subarray(0, bytes)
+      const result = await finish({ id, size: chunk * CHUNK_BYTES + bytes, data })
+      ref.release()
+      return result
     } catch (error) {
       // If this fails too, the leader finds the blob after some minutes.
       if (chunk > 0)
@@ -87,11 +92,8 @@ export class BlobWriter {
     }
   }
 
-  /** Sends the first bytes of some parts as a chunk. The caller has a permit of `#inFlight`. */
-  #send(bucket: Bucket, id: string, chunk: number, parts: readonly Buffer[]): Promise<void> {
-    const ref = this.#pool.acquire(CHUNK_BYTES)
-    let filled = 0
-    for (const part of parts) filled += part.copy(ref.buffer, filled)
+  /** Sends a full chunk. The caller has a permit of `#inFlight`. */
+  #send(bucket: Bucket, id: string, chunk: number, ref: BufferRef): Promise<void> {
     const sending = bucket.write('writeChunk', { id, chunk, data: ref.buffer })
     // After a failure, the command may still wait for its turn, so its buffer is not used again.
     sending

@@ -8,6 +8,7 @@ import { s3Error } from '../../state/errors.ts'
 export class ByteReader {
   readonly #parts: AsyncIterator<Buffer>
   #held: Buffer
+  #isBorrowed = false
 
   /** `prefix` is read before the stream. */
   constructor(source: AsyncIterable<Buffer>, prefix = '') {
@@ -57,7 +58,10 @@ export class ByteReader {
   }
 
   async #fill(): Promise<boolean> {
+    // The stream may free its last part now.
+    if (this.#held.length > 0 && this.#isBorrowed) this.#held = Buffer.from(this.#held)
     const { done, value } = await this.#parts.next()
+    this.#isBorrowed = this.#held.length === 0
     if (!done) this.#held = this.#held.length === 0 ? value : Buffer.concat([this.#held, value])
     return !done
   }

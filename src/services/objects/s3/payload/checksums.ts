@@ -27,6 +27,8 @@ interface Hasher {
 
 /** All hashes together take a few milliseconds for this many bytes. */
 const PIECE_BYTES_MAX = 256 << 10
+/** A piece of this size gets a turn of the event loop for itself. */
+const TURN_BYTES_MIN = 16 << 10
 
 /** Returns the algorithm with a name in any case. Throws for one that we do not have. */
 export function algorithmOf(name: string): ChecksumAlgorithm {
@@ -72,7 +74,8 @@ export function hashing(source: AsyncIterable<Buffer>, options: Hashing): Payloa
         const piece = part.subarray(position, position + PIECE_BYTES_MAX)
         for (const hasher of hashers.values()) hasher.update(piece)
         yield piece
-        await budget.pause()
+        // A Kafka request needs several turns, and a large body would fill each of them to the budget.
+        await (bytes > PIECE_BYTES_MAX && piece.length >= TURN_BYTES_MIN ? budget.yield() : budget.pause())
       }
     }
     if (bytes < (size ?? 0)) throw s3Error('IncompleteBody')
