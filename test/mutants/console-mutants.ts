@@ -122,7 +122,7 @@ export const consoleMutants: readonly Mutant[] = [
   },
   {
     breaks: 'another port of the machine can use the console',
-    file: CROSS_SITE,
+    file: 'src/services/port.ts',
     text: "site !== 'same-origin' && site !== 'none'",
     instead: "site === 'cross-site'",
   },

@@ -32,5 +32,8 @@ export async function outcomeOf<Result>(run: () => Result): Promise<Awaited<Resu
 
 export async function* partsOf(body: string, partBytes: number): AsyncGenerator<Buffer> {
   const bytes = Buffer.from(body)
-  for (let at = 0; at < bytes.length; at += partBytes) yield bytes.subarray(at, at + partBytes)
+  for (let at = 0; at < bytes.length; at += partBytes) {
+    yield bytes.subarray(at, at + partBytes)
+    bytes.fill(0, at, Math.min(bytes.length, at + partBytes)) // as the server frees a part that was read
+  }
 }

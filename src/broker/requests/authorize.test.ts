@@ -10,7 +10,11 @@ test('a member that loses its right while it waits for the others learns nothing
   let operations = 1 << Operation.READ
   const authorizer = { operationsOn: () => operations, noteRefusal: () => {} }
   const session = { user: 'bob', clientHost: '/127.0.0.1', isInternal: false }
-  const context = { version: 5, session, broker: { authorizer } } as unknown as RequestContext
+  const context = {
+    version: 5,
+    session,
+    broker: { authorizer, internalTopics: { find() {} } },
+  } as unknown as RequestContext
   const joined: AnyBody = { errorCode: 0, members: [{ memberId: 'm', metadata: Buffer.from('topics') }] }
   const join = () => {
     const others = Promise.withResolvers<AnyBody>()

@@ -17,7 +17,7 @@ import { openPayload, readPayload } from './payload.ts'
 
 type Headers = Record<string, string>
 
-const budget = { pause: () => undefined } as TurnBudget
+const budget = { pause: () => undefined, yield: async () => {} } as TurnBudget
 const DATA = 'a'.repeat(66_560)
 const COMMON = {
   host: 's3.amazonaws.com',
