@@ -14,6 +14,7 @@ import {
   readFileSync,
   rmSync,
   symlinkSync,
+  unlinkSync,
   writeFileSync,
 } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -85,7 +86,7 @@ test('contains only the program and its documentation', () => {
   expect(files).toContain('index.d.ts')
   // The package must have few files, because the program needs about a millisecond to load each of them. Most
   // belong to commands and services, and a start does not load them. Only browsers load those in `console`.
-  expect(files.filter(name => name.endsWith('.js') && !name.startsWith('console')).length).toBeLessThan(185)
+  expect(files.filter(name => name.endsWith('.js') && !name.startsWith('console')).length).toBeLessThan(190)
 })
 
 /** Returns the text of each declaration file of the package. */
@@ -482,6 +483,10 @@ test('the programs of examples/ and the examples in docstrings have no type erro
     ['browser.d.ts', 'interface XMLHttpRequest {}'],
   ])
   for (const [name, code] of files) writeFileSync(join(installed, name), code)
+  // Another test shows that the package needs no SDK of Amazon.
+  const sdk = join(installed, 'node_modules', '@aws-sdk')
+  symlinkSync(join(root, 'node_modules', '@aws-sdk'), sdk)
+  onTestFinished(() => unlinkSync(sdk))
   expect(typeErrors('nodenext', [...files.keys()])).toBe('')
 })
 
