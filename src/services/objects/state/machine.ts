@@ -42,7 +42,7 @@ export const bucketMachine = {
     expire,
     forgetEvents,
   }),
-  idempotent: new Set(['initialize', 'writeChunk', 'discardBlob', 'completeUpload', 'forgetEvents', 'clear']),
+  idempotent: new Set(['initialize', 'writeChunk', 'discardBlob', 'forgetEvents', 'clear']),
   queries: {
     ...whileOpen({
       configuration,
