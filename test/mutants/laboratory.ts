@@ -134,6 +134,7 @@ const CONSOLE = [
   'src/server/sessions.test.ts',
 ]
 const TIERS = ['src/storage/remote', 'src/cluster/tier', 'src/broker/tiering']
+const WAL = ['src/storage/wal', 'src/storage/engine/logged-engine.test.ts']
 const BLOB_FAILURES = ['test/simulation/blob-failures.test.ts']
 const REGION_RULES = ['src/kv/regions/rules.test.ts']
 
@@ -196,6 +197,9 @@ const testsByFolder = {
   'src/services/registry/': REGISTRY,
   'src/broker/internal-topics/partition-shared-log.ts': REGISTRY,
   'src/services/console/': CONSOLE,
+  'src/services/api/': CONSOLE,
+  'src/services/port.ts': CONSOLE,
+  'src/storage/state/': ['src/coordinator'],
   'src/services/bus/push/': ['src/services/bus/push'],
   'src/services/bus/proxy/': ['src/services/bus/proxy'],
   'src/services/bus/mirror/': ['src/services/bus/mirror'],
@@ -227,7 +231,9 @@ const testsByFolder = {
     'src/broker/transactions/hanging-transactions.test.ts',
     'src/broker/late-requests.test.ts',
   ],
-  'src/': ['src/storage/wal', 'src/storage/engine/logged-engine.test.ts'],
+  'src/storage/wal/': WAL,
+  'src/storage/frame.ts': WAL,
+  'src/base/disk.ts': WAL,
 }
 
 /** Returns the paths of the tests that may find a defect in a file. */
