@@ -1,6 +1,6 @@
 /**
  * Runs the commands of a blob log on its leader. A command does not wait for the commit of the one before it:
- * it sees that one's records in memory. So many batches are on their way at once, and share a sync.
+ * it sees that one's records in memory. Several batches can therefore wait for the same sync.
  *
  * Invariants:
  * - A batch is appended only where its command has expected it, and in the same term. So the log never has a
@@ -48,7 +48,7 @@ export interface CommandRunnerOptions {
   readonly turnBudget: TurnBudget
 }
 
-/** Stands for data that is appended. Its caller may use the buffer again. */
+/** Replaces the value of an appended data record, whose buffer the caller may use again. */
 const IN_LOG = Buffer.alloc(0)
 
 /** Records by their keys in Latin-1. */

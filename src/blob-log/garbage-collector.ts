@@ -4,7 +4,7 @@
  * keeps all offsets, so it changes no pointer.
  *
  * Invariants:
- * - The snapshot is synced. So the index that a crash leaves behind points at no removed record either.
+ * - The snapshot is synced. So after a crash, the index points at no removed record either.
  * - No view that is older than the snapshot is open.
  * - A tombstone goes only after all earlier dead records, and only if every replica has it.
  */

@@ -125,7 +125,7 @@ export class InternalTopics {
     return new PartitionReplicatedLog({ ...duties, partition, clock: this.#options.clock, askLeader })
   }
 
-  /** Creates one of the blob logs that a description stands for. Rejects if it exists. */
+  /** Creates a blob log of the kind that `topic` describes. Rejects if it exists. */
   async createBlobLog(topic: InternalTopic, name: string): Promise<TopicImage> {
     const { cluster, topicCreation } = this.#options
     cluster.metadata.requireLevel(levelOf(topic))
