@@ -173,7 +173,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Notifications of the bucket {{ $labels.bucket }} have waited for {{ $value | humanizeDuration }}.
-          description: The log event bucket-upkeep-failed of its leader says why. With 100,000 of them, the bucket refuses writes.
+          description: The log event blob-upkeep-failed of its leader says why. With 100,000 of them, the bucket refuses writes.
 
       - alert: SchemasNotWritable
         expr: min by (job) (loggerhead_schemas_writable) == 0

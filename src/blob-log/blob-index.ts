@@ -16,9 +16,9 @@ import type { CommittedPart } from '../cluster/partitions/replicated-log.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { isEnd, type LoggedRecord } from '../protocol/logged-entry.ts'
 import { prefixRange } from '../storage/engine/prefix-range.ts'
-import { type Entry, type KeyRange, NO_VALUE, type Operation, type Snapshot } from '../storage/engine.ts'
+import { type KeyRange, NO_VALUE, type Operation, type Snapshot } from '../storage/engine.ts'
 import type { PartitionState } from '../storage/state/partition-state.ts'
-import type { View } from './blob-log.ts'
+import type { BlobEntry, View } from './blob-log.ts'
 import { LiveBytes } from './live-bytes.ts'
 
 const [KEY, LIVE, EPOCH] = Buffer.from('kle') as unknown as [number, number, number]
@@ -27,6 +27,9 @@ const POINTER_BYTES = 10
 const RECORD_OVERHEAD_BYTES = 12
 /** A read takes this much more than the record, so that it usually gets the whole batch at once. */
 const BATCH_SPARE_BYTES = 1_024
+const RECORD_SPARE_BYTES = 96
+/** Data records whose offsets differ by no more than this are read together. */
+const RUN_GAP_MAX = 4
 
 const offsetOf = (entry: Buffer) => entry.readUIntBE(0, 6)
 const sizeOf = (entry: Buffer) => entry.readUInt32BE(6)
@@ -146,6 +149,11 @@ interface Change {
   readonly liveBytes: Map<number, number>
 }
 
+/** The place of a data record in the log, and that of its key in a list. */
+interface Pointer extends Record<'index' | 'offset' | 'size', number> {
+  readonly key: Buffer
+}
+
 export class IndexView implements View {
   readonly #options: BlobIndexOptions
   readonly #snapshot: Snapshot | undefined
@@ -157,8 +165,29 @@ export class IndexView implements View {
   }
 
   async get(key: Buffer): Promise<Buffer | undefined> {
-    const entry = await this.#entryOf(key)
-    return entry && this.#options.isData(key) ? this.#readData(key, entry) : entry?.subarray(POINTER_BYTES)
+    if (!this.#options.isData(key)) return (await this.#entryOf(key))?.subarray(POINTER_BYTES)
+    let copy: Buffer | undefined
+    await this.getEach([key], value => {
+      copy = Buffer.from(value)
+    })
+    return copy
+  }
+
+  async getEach(keys: readonly Buffer[], take: (value: Buffer, index: number) => void): Promise<void> {
+    const pointers: Pointer[] = []
+    for (const [index, key] of keys.entries()) {
+      const entry = await this.#entryOf(key)
+      if (entry) pointers.push({ key, index, offset: offsetOf(entry), size: sizeOf(entry) })
+    }
+    const runs: Pointer[][] = []
+    for (const pointer of pointers.sort((a, b) => a.offset - b.offset)) {
+      const run = runs.at(-1)
+      if (run && pointer.offset - run.at(-1)!.offset <= RUN_GAP_MAX) run.push(pointer)
+      else runs.push([pointer])
+    }
+    // After a failure too, no read may call `take` when the caller has its memory back.
+    const outcomes = await Promise.allSettled(runs.map(run => this.#readRun(run, take)))
+    for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason
   }
 
   async has(key: Buffer): Promise<boolean> {
@@ -171,16 +200,18 @@ export class IndexView implements View {
     return entry !== undefined && offsetOf(entry) === offset
   }
 
-  async scan(range: Required<KeyRange>, limit: number): Promise<Entry[]> {
+  async scan(range: Required<KeyRange>, limit: number): Promise<BlobEntry[]> {
     const { state, turnBudget } = this.#options
     await turnBudget.pause()
     this.#requireOpen()
     const [from, to] = [state.key(KEY, range.from), state.key(KEY, range.to)]
     const prefixBytes = from.length - range.from.length
-    const found: Entry[] = []
+    const found: BlobEntry[] = []
     for await (const entries of state.scan({ from, to }, { limit }, this.#snapshot))
-      for (const { key, value } of entries)
-        found.push({ key: key.subarray(prefixBytes), value: value.subarray(POINTER_BYTES) })
+      for (const { key, value } of entries) {
+        const valueBytes = sizeOf(value) - (key.length - prefixBytes) - RECORD_OVERHEAD_BYTES
+        found.push({ key: key.subarray(prefixBytes), value: value.subarray(POINTER_BYTES), valueBytes })
+      }
     return found
   }
 
@@ -196,15 +227,19 @@ export class IndexView implements View {
     return state.get(state.key(KEY, key), this.#snapshot)
   }
 
-  async #readData(key: Buffer, entry: Buffer): Promise<Buffer> {
+  /** Reads records that are near each other, in the order of their offsets. */
+  async #readRun(run: readonly Pointer[], take: (value: Buffer, index: number) => void): Promise<void> {
     const { partition } = this.#options
-    const offset = offsetOf(entry)
+    const bytes = run.reduce((sum, { size }) => sum + size + RECORD_SPARE_BYTES, BATCH_SPARE_BYTES)
+    let done = 0
     try {
-      for await (const { entries } of readCommitted(partition, offset, sizeOf(entry) + BATCH_SPARE_BYTES)) {
-        const record = entries[0] as LoggedRecord | undefined
-        if (record?.offset === offset && record.value && record.key.equals(key))
-          return Buffer.from(record.value)
-        break
+      for await (const { entries, end } of readCommitted(partition, run[0]!.offset, bytes)) {
+        for (const { offset, key, value } of entries as LoggedRecord[]) {
+          const wanted = run[done]
+          if (wanted?.offset === offset && value && key.equals(wanted.key)) take(value, run[done++]!.index)
+        }
+        if (done === run.length) return
+        if (run[done]!.offset < end) break
       }
     } catch (error) {
       if (!(error instanceof CorruptionError)) throw error
@@ -212,7 +247,7 @@ export class IndexView implements View {
     this.#requireOpen()
     throw new KafkaError(
       'CORRUPT_MESSAGE',
-      `${partition.log.folder} cannot read its record at offset ${offset}`,
+      `${partition.log.folder} cannot read its record at offset ${run[done]!.offset}`,
     )
   }
 

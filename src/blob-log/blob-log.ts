@@ -18,22 +18,38 @@ import type { Entry, KeyRange } from '../storage/engine.ts'
 export interface View {
   /** Returns the value of a key. That of a data record comes from the log. The caller must not change it. */
   get(key: Buffer): Promise<Buffer | undefined>
+  /**
+   * Calls `take` with the values of those data keys that have one, in any order. A value is valid only during
+   * the call. Records that were written together cost one read of the log, and no copy.
+   */
+  getEach(keys: readonly Buffer[], take: (value: Buffer, index: number) => void): Promise<void>
   /** Returns whether a key has a value, and reads no data. */
   has(key: Buffer): Promise<boolean>
   /** Returns the first entries of a range, at most `limit`. The value of a data record is empty here. */
-  scan(range: Required<KeyRange>, limit: number): Promise<Entry[]>
+  scan(range: Required<KeyRange>, limit: number): Promise<BlobEntry[]>
 }
 
-/** The view of a command. `get` and `has` see the command's own changes, and `scan` does not. */
+export interface BlobEntry extends Entry {
+  /** The size of the value, also for a data record. */
+  readonly valueBytes: number
+}
+
+/** The view of a command. All methods but `scan` see the command's own changes. */
 export interface Transaction extends View {
   /** The leader's wall clock. */
   readonly nowMs: number
   /** The offset that the batch gets. It is above that of every earlier command with records. */
   readonly offset: number
-  /** Throws KAFKA_STORAGE_ERROR if the disk is too full for new data. A command that frees space goes on. */
+  /** The leader's term, and a monotonic time in milliseconds since it has run the first command of that. */
+  readonly tenure: { readonly term: number; readonly ms: number }
+  /** Whether the disks have room for new data. A command that frees space goes on without. */
+  readonly hasRoom: boolean
+  /** Throws KAFKA_STORAGE_ERROR, with the reason, unless there is room. */
   requireRoom(): void
   put(key: Buffer, value: Buffer): void
   delete(key: Buffer): void
+  /** Forgets the changes that the command has made so far. */
+  discard(): void
 }
 
 /**

@@ -18,9 +18,9 @@ import type { Replay } from '../cluster/partitions/replicated-log.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import type { KeyedRecord } from '../protocol/logged-entry.ts'
 import { buildBatch } from '../protocol/record.ts'
-import type { Entry, KeyRange } from '../storage/engine.ts'
+import type { KeyRange } from '../storage/engine.ts'
 import type { BlobIndex } from './blob-index.ts'
-import { type BlobMachine, Refusal, type Transaction, type View } from './blob-log.ts'
+import { type BlobEntry, type BlobMachine, Refusal, type Transaction, type View } from './blob-log.ts'
 
 /** Commands wait while the records that are not applied yet have this size, or are this many. */
 const UNAPPLIED_BYTES_MAX = 8 << 20
@@ -66,6 +66,7 @@ export class CommandRunner {
   /** The term and the end of the log after the last command. */
   #term = -1
   #end = -1
+  #termBeganMs = 0
 
   constructor(options: CommandRunnerOptions) {
     this.#options = options
@@ -102,17 +103,12 @@ export class CommandRunner {
     if (clock.mono() >= deadline) throw timedOut()
     await this.#prepare()
     const [term, end] = [this.#term, this.#end]
-    const transaction = new WriteSet(
-      index.current,
-      this.#unapplied,
-      () => this.#reach(end),
-      room,
-      clock.wall(),
-      end,
-    )
+    const tenure = { term, ms: Math.round(clock.mono() - this.#termBeganMs) }
+    const moment = { nowMs: clock.wall(), offset: end, tenure }
+    const transaction = new WriteSet(index.current, this.#unapplied, () => this.#reach(end), room, moment)
     const outcome = await command(transaction).catch(error => {
       if (!(error instanceof Refusal)) throw error
-      transaction.records.clear()
+      transaction.discard()
       return error
     })
     const { records } = transaction
@@ -154,6 +150,7 @@ export class CommandRunner {
       while (this.#batches.length > 0) this.#batches.shift()
       this.#unapplied.clear()
       this.#unappliedBytes = 0
+      if (term !== this.#term) this.#termBeganMs = clock.mono()
       this.#term = term
       this.#end = end
     }
@@ -189,6 +186,7 @@ class WriteSet implements Transaction {
   readonly records: Records = new Map()
   readonly nowMs: number
   readonly offset: number
+  readonly tenure: Transaction['tenure']
   readonly #index: View
   readonly #unapplied: Records
   readonly #applyAll: () => Promise<void>
@@ -199,8 +197,7 @@ class WriteSet implements Transaction {
     unapplied: Records,
     applyAll: () => Promise<void>,
     room: Room,
-    nowMs: number,
-    offset: number,
+    { nowMs, offset, tenure }: Pick<Transaction, 'nowMs' | 'offset' | 'tenure'>,
   ) {
     this.#index = index
     this.#unapplied = unapplied
@@ -208,6 +205,11 @@ class WriteSet implements Transaction {
     this.#room = room
     this.nowMs = nowMs
     this.offset = offset
+    this.tenure = tenure
+  }
+
+  get hasRoom(): boolean {
+    return this.#room.findRefusal() === undefined
   }
 
   async get(key: Buffer): Promise<Buffer | undefined> {
@@ -217,13 +219,20 @@ class WriteSet implements Transaction {
     return this.#index.get(key)
   }
 
+  async getEach(keys: readonly Buffer[], take: (value: Buffer, index: number) => void): Promise<void> {
+    for (const [index, key] of keys.entries()) {
+      const value = await this.get(key)
+      if (value) take(value, index)
+    }
+  }
+
   async has(key: Buffer): Promise<boolean> {
     const record = this.#find(key)
     return record ? record.value !== null : this.#index.has(key)
   }
 
   /** Few commands scan, and fewer meet an unapplied record. Those wait for the index instead of merging. */
-  async scan(range: Required<KeyRange>, limit: number): Promise<Entry[]> {
+  async scan(range: Required<KeyRange>, limit: number): Promise<BlobEntry[]> {
     const [from, to] = [range.from.toString('latin1'), range.to.toString('latin1')]
     if (this.#unapplied.keys().some(name => name >= from && name < to)) await this.#applyAll()
     return this.#index.scan(range, limit)
@@ -240,6 +249,10 @@ class WriteSet implements Transaction {
 
   delete(key: Buffer): void {
     this.records.set(key.toString('latin1'), { key, value: null })
+  }
+
+  discard(): void {
+    this.records.clear()
   }
 
   #find(key: Buffer): KeyedRecord | undefined {

@@ -1,4 +1,5 @@
 /** Connects the parts of the object store. */
+import { keepRunning } from '../../blob-log/upkeep.ts'
 import type { Service, ServiceHost } from '../service.ts'
 import { accessFor, controlOf } from './access.ts'
 import { warnOfOwnEndpoint } from './own-endpoint.ts'
@@ -8,7 +9,7 @@ import type { settings } from './settings.ts'
 import { type BucketMachine, bucketMachine } from './state/machine.ts'
 import { BlobWriter } from './store/blob-writer.ts'
 import { openRelays } from './store/relay.ts'
-import { discarding, expiring, finishingDeletion, keepRunning, sweeping } from './store/upkeep.ts'
+import { discarding, expiring, finishingDeletion, sweeping, untilClosed } from './store/upkeep.ts'
 
 export const blobMachine = bucketMachine
 
@@ -25,7 +26,7 @@ export async function open(host: ServiceHost<typeof settings>): Promise<Service<
     objectsFor: caller => accessFor(context, caller),
     bucketControl: controlOf(context),
     leadBlobLog(leadership) {
-      for (const job of [...jobs, relayFor(leadership)]) keepRunning(job, leadership, host.clock)
+      for (const job of [...jobs, relayFor(leadership)]) keepRunning(untilClosed(job), leadership, host.clock)
     },
   }
 }

@@ -10,8 +10,9 @@
  * - Each data record belongs to a blob in one of the three states, so none is lost to the sweep.
  */
 import type { Transaction, View } from '../../../blob-log/blob-log.ts'
+import { keyAfter, parseJson, putJson, rangeOf, readJson } from '../../../blob-log/records.ts'
 import { s3Error } from './errors.ts'
-import { chunkKey, idKey, idOf, keyAfter, parseJson, putJson, rangeOf, readJson } from './keys.ts'
+import { chunkKey, idKey, idOf } from './keys.ts'
 import { type Content, chunkCountOf } from './model.ts'
 
 /** A pending blob becomes garbage when it has got no chunk for this long. */

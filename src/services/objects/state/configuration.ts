@@ -1,7 +1,8 @@
 /** The configuration of a bucket, and its life: created, in use, closed. */
 import type { Transaction, View } from '../../../blob-log/blob-log.ts'
+import { putJson, rangeOf, readJson } from '../../../blob-log/records.ts'
 import { s3Error } from './errors.ts'
-import { type Letter, nameKey, putJson, rangeOf, readJson } from './keys.ts'
+import { type Letter, nameKey } from './keys.ts'
 import type { LifecycleRule } from './lifecycle-rules.ts'
 import type { Notifications, Tags } from './model.ts'
 

@@ -3,9 +3,10 @@
  * waits under `e` until the relay has delivered it, to the topics of the rules that the bucket has then.
  */
 import type { Transaction, View } from '../../../blob-log/blob-log.ts'
+import { parseJson, putJson, rangeOf, readJson } from '../../../blob-log/records.ts'
 import { configurationOf } from './configuration.ts'
 import { s3Error } from './errors.ts'
-import { eventKey, nameKey, parseJson, putJson, rangeOf, readJson, sequenceOf } from './keys.ts'
+import { eventKey, nameKey, sequenceOf } from './keys.ts'
 import { type Cause, type NotificationRule, type Version, versionIdOf } from './model.ts'
 
 /** Number of undelivered events at which a change that would add one is refused. */

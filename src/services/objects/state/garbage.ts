@@ -3,10 +3,11 @@
  * sweeps it in steps. So a deletion is one small batch, and a new leader goes on where the last one stopped.
  */
 import type { Transaction } from '../../../blob-log/blob-log.ts'
+import { parseJson, putJson, rangeOf, readJson } from '../../../blob-log/records.ts'
 import { prefixRange } from '../../../storage/engine/prefix-range.ts'
 import { type BlobGarbage, deleteBlob } from './blobs.ts'
 import { forgetEvents } from './events.ts'
-import { chunkKey, idKey, idOf, type Letter, parseJson, partKey, putJson, rangeOf, readJson } from './keys.ts'
+import { chunkKey, idKey, idOf, type Letter, partKey } from './keys.ts'
 import { partNumbersOf } from './manifest.ts'
 import type { Content, Part } from './model.ts'
 

@@ -18,8 +18,7 @@
  * A name is UTF-8 with FF after each 00. So keys have the order of their names' bytes, whatever follows.
  * Ids have 16 bytes, and are never used again.
  */
-import type { Transaction, View } from '../../../blob-log/blob-log.ts'
-import { prefixRange } from '../../../storage/engine/prefix-range.ts'
+import { hasLetter } from '../../../blob-log/records.ts'
 import { readUnsigned, writeUnsigned } from '../../../storage/int64.ts'
 
 export type Letter = 's' | 'c' | 'v' | 'n' | 'u' | 'p' | 'm' | 'f' | 'w' | 'd' | 'r' | 'g' | 'e'
@@ -27,10 +26,6 @@ export type Letter = 's' | 'c' | 'v' | 'n' | 'u' | 'p' | 'm' | 'f' | 'w' | 'd' |
 export const ID_BYTES = 16
 const END_OF_NAME = Buffer.of(0, 0)
 const NUMBER_MAX = Number.MAX_SAFE_INTEGER
-
-export function hasLetter(key: Buffer, letter: Letter): boolean {
-  return key[0] === letter.charCodeAt(0)
-}
 
 /** Returns a letter and a name. The keys of all names that begin with this one begin with the result. */
 export function nameKey(letter: Letter, name: string): Buffer {
@@ -94,29 +89,6 @@ export function eventKey(sequence: number): Buffer {
 
 export function sequenceOf(key: Buffer): number {
   return readUnsigned(key, 1)
-}
-
-/** Returns the range of all keys with a letter. */
-export function rangeOf(letter: Letter) {
-  return prefixRange(Buffer.from(letter))
-}
-
-/** Returns the smallest key after this one. */
-export function keyAfter(key: Buffer): Buffer {
-  return Buffer.concat([key, Buffer.of(0)])
-}
-
-export function parseJson<Value>(value: Buffer): Value {
-  return JSON.parse(value.toString())
-}
-
-export async function readJson<Value>(view: View, key: Buffer): Promise<Value | undefined> {
-  const value = await view.get(key)
-  return value && parseJson<Value>(value)
-}
-
-export function putJson(transaction: Transaction, key: Buffer, value: unknown): void {
-  transaction.put(key, Buffer.from(JSON.stringify(value)))
 }
 
 function uint64(value: number): Buffer {

@@ -5,10 +5,11 @@
  * deletes an object that a client has just overwritten, and a rule that is gone deletes nothing.
  */
 import type { Transaction } from '../../../blob-log/blob-log.ts'
+import { parseJson } from '../../../blob-log/records.ts'
 import { prefixRange } from '../../../storage/engine/prefix-range.ts'
 import type { Entry } from '../../../storage/engine.ts'
 import { configurationOf } from './configuration.ts'
-import { idOf, nameKey, nameOf, parseJson, wholeNameKey } from './keys.ts'
+import { idOf, nameKey, nameOf, wholeNameKey } from './keys.ts'
 import { afterDays, applies, expiryOf, type LifecycleRule } from './lifecycle-rules.ts'
 import { type Upload, type Version, versionIdOf } from './model.ts'
 import { deleteObject } from './objects.ts'

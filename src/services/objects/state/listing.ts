@@ -4,19 +4,10 @@
  * however many names there are.
  */
 import type { View } from '../../../blob-log/blob-log.ts'
+import { keyAfter, parseJson } from '../../../blob-log/records.ts'
 import { prefixRange } from '../../../storage/engine/prefix-range.ts'
 import type { Entry } from '../../../storage/engine.ts'
-import {
-  idOf,
-  isId,
-  keyAfter,
-  nameKey,
-  nameOf,
-  parseJson,
-  uploadKey,
-  versionKey,
-  wholeNameKey,
-} from './keys.ts'
+import { idOf, isId, nameKey, nameOf, uploadKey, versionKey, wholeNameKey } from './keys.ts'
 import type { ObjectVersion, Upload, Version } from './model.ts'
 import { currentOf, findVersion, numberOf, olderOf } from './versions.ts'
 

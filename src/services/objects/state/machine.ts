@@ -1,10 +1,10 @@
 /** The state machine of a bucket: the one list of its commands and queries. All of them are pure. */
 import type { BlobLog, BlobMachine, BlobReader, View } from '../../../blob-log/blob-log.ts'
+import { hasLetter } from '../../../blob-log/records.ts'
 import { discardAbandoned, discardBlob, readChunk, writeChunk } from './blobs.ts'
 import { close, configuration, configurationOf, configure, initialize, requireOpen } from './configuration.ts'
 import { forgetEvents, listEvents } from './events.ts'
 import { clear, sweep } from './garbage.ts'
-import { hasLetter } from './keys.ts'
 import { expire } from './lifecycle.ts'
 import { listObjects, listUploads, listVersions } from './listing.ts'
 import { copyObject, deleteObject, headObject, putObject, tagObject } from './objects.ts'

@@ -1,5 +1,6 @@
 /** The commands and queries for single objects. Each command checks its condition in its own batch. */
 import type { Transaction, View } from '../../../blob-log/blob-log.ts'
+import { putJson } from '../../../blob-log/records.ts'
 import { finishBlob, type NewBlob } from './blobs.ts'
 import {
   failed,
@@ -11,7 +12,6 @@ import {
 import { configurationOf } from './configuration.ts'
 import { recordEvent } from './events.ts'
 import { retain } from './garbage.ts'
-import { putJson } from './keys.ts'
 import { type Expiry, expiryOf } from './lifecycle-rules.ts'
 import { type Attributes, type Cause, type ObjectVersion, type Tags, versionIdOf } from './model.ts'
 import {

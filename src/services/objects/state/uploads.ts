@@ -6,11 +6,12 @@
  * completion finds no upload, and a repeated completion adds no second version.
  */
 import type { Transaction, View } from '../../../blob-log/blob-log.ts'
+import { parseJson, putJson, readJson } from '../../../blob-log/records.ts'
 import { prefixRange } from '../../../storage/engine/prefix-range.ts'
 import { deleteBlob, finishBlob, type NewBlob } from './blobs.ts'
 import { s3Error } from './errors.ts'
 import { deleteUnlistedParts } from './garbage.ts'
-import { idKey, isId, parseJson, partKey, putJson, readJson, uploadKey } from './keys.ts'
+import { idKey, isId, partKey, uploadKey } from './keys.ts'
 import { formatManifest } from './manifest.ts'
 import type { Content, Part, Upload } from './model.ts'
 import { createObject, type Found, type Write } from './objects.ts'

@@ -7,11 +7,12 @@
  * - A name has at most one `null` version, which has its place in the order like any other.
  */
 import type { Transaction, View } from '../../../blob-log/blob-log.ts'
+import { parseJson, putJson, readJson } from '../../../blob-log/records.ts'
 import { prefixRange } from '../../../storage/engine/prefix-range.ts'
 import { configurationOf } from './configuration.ts'
 import { s3Error } from './errors.ts'
 import { release } from './garbage.ts'
-import { nameKey, parseJson, putJson, readJson, versionKey, wholeNameKey } from './keys.ts'
+import { nameKey, versionKey, wholeNameKey } from './keys.ts'
 import { type ObjectVersion, type Version, versionIdOf } from './model.ts'
 
 /** Names an object, or one of its versions. */

@@ -7,8 +7,8 @@
  */
 import { type Clock, pause } from '../../../base/clock.ts'
 import type { Leadership } from '../../../blob-log/blob-log.ts'
+import { hasLetter } from '../../../blob-log/records.ts'
 import type { ServiceHost } from '../../service.ts'
-import { hasLetter } from '../state/keys.ts'
 import type { Bucket, BucketMachine } from '../state/machine.ts'
 import { EventProducer } from './event-producer.ts'
 import type { Job } from './upkeep.ts'

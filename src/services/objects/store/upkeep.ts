@@ -1,28 +1,16 @@
-/**
- * The background work of a bucket's leader. All that it needs to know is in the log, so a new leader goes on
- * where the last one has stopped. A bucket without work has no timer.
- */
-import type { Clock, Timer, TurnBudget } from '../../../base/clock.ts'
-import type { Leadership } from '../../../blob-log/blob-log.ts'
+/** The background work of a bucket's leader. */
+import type { TurnBudget } from '../../../base/clock.ts'
+import { hasLetter } from '../../../blob-log/records.ts'
+import type { Job as AnyJob } from '../../../blob-log/upkeep.ts'
 import { PENDING_MS } from '../state/blobs.ts'
 import { isS3Error } from '../state/errors.ts'
-import { hasLetter } from '../state/keys.ts'
 import { scopesOf } from '../state/lifecycle.ts'
-import type { Bucket, BucketMachine } from '../state/machine.ts'
+import type { BucketMachine } from '../state/machine.ts'
 
 const RETRY_MS = 1_000
-const RETRY_MS_MAX = 30_000
 const LIFECYCLE_MS = 3_600_000
 
-/** One kind of background work. It runs when the leadership begins. */
-export interface Job {
-  /** The work as the subject of a sentence in the log. */
-  readonly name: string
-  /** Returns the time in milliseconds after which the job must run, because a key has got a value. */
-  delayAfter(key: Buffer): number | undefined
-  /** Resolves with the time in milliseconds until the next run, or with undefined if no work is left. */
-  run(bucket: Bucket, signal: AbortSignal): Promise<number | undefined>
-}
+export type Job = AnyJob<BucketMachine>
 
 export const sweeping: Job = {
   name: 'the sweep of garbage',
@@ -71,40 +59,15 @@ export const finishingDeletion: Job = {
   },
 }
 
-/** Runs a job for as long as a leadership lasts, one run at a time. After a failure it tries again. */
-export function keepRunning(job: Job, leadership: Leadership<BucketMachine>, clock: Clock): void {
-  const { log: bucket, signal, logger } = leadership
-  let timer: Timer | undefined
-  let dueAt = Infinity
-  let isRunning = false
-  let retryMs = RETRY_MS
-  const arm = () => {
-    timer?.cancel()
-    if (isRunning || signal.aborted || dueAt === Infinity) return
-    timer = clock.after(Math.max(0, dueAt - clock.mono()), () => void run(), 'bucket-upkeep')
+/** Lets a job end when its bucket is closed. */
+export function untilClosed(job: Job): Job {
+  return {
+    name: job.name,
+    delayAfter: key => job.delayAfter(key),
+    run: (bucket, signal) =>
+      job.run(bucket, signal).catch(error => {
+        if (!isS3Error(error, 'NoSuchBucket')) throw error
+        return undefined
+      }),
   }
-  const schedule = (delayMs: number | undefined) => {
-    if (delayMs === undefined || clock.mono() + delayMs >= dueAt) return
-    dueAt = clock.mono() + delayMs
-    arm()
-  }
-  const run = async () => {
-    isRunning = true
-    dueAt = Infinity
-    try {
-      schedule(await job.run(bucket, signal))
-      retryMs = RETRY_MS
-    } catch (error) {
-      if (signal.aborted || isS3Error(error, 'NoSuchBucket')) return
-      const fields = { event: 'bucket-upkeep-failed', bucket: bucket.name, error: String(error) }
-      logger.limited(`upkeep ${job.name}`, fields, `${job.name} of ${bucket.name} will be tried again`)
-      schedule(retryMs)
-      retryMs = Math.min(RETRY_MS_MAX, retryMs * 2)
-    }
-    isRunning = false
-    arm()
-  }
-  leadership.watch(key => schedule(job.delayAfter(key)))
-  signal.addEventListener('abort', arm)
-  schedule(0)
 }
