@@ -84,6 +84,8 @@ test('inside these folders too, a folder imports only from those below it', () =
     'src/services/etcd': [['grpc'], ['http'], ['.']],
     'src/services/registry': [['state'], ['log'], ['http'], ['.']],
     'src/services/objects': [['state'], ['store'], ['s3']],
+    'src/services/volumes': [['state'], ['nbd']],
+    'src/services/files': [['state'], ['nfs']],
     'src/services/bus': [['events'], ['core'], ['proxy', 'http', 'state'], ['push', 'mirror']],
     'src/broker': [
       ['settings'],
@@ -156,7 +158,7 @@ test('a broker loads the Kafka client only when a service needs it', () => {
 })
 
 describe('a service', () => {
-  const serviceOf = (path: string) => /^src\/services\/(?!api\/)([^/]+)\//.exec(path)?.[1]
+  const serviceOf = (path: string) => /^src\/services\/(?!api\/|exports\/)([^/]+)\//.exec(path)?.[1]
   const ofServices = product.filter(({ path }) => serviceOf(path))
 
   test('is loaded by a start only as far as its definition', () => {

@@ -28,7 +28,11 @@ const URL_PATTERN = /^https?:\/\/([\w.-]*|\[[0-9a-fA-F:.]+\])(:\d{1,5})?\/?$/
  */
 export function endpoints(
   fallback: string,
-  { doc, inContainer, devPort }: { doc: string; inContainer?: string; devPort?: number },
+  {
+    doc,
+    inContainer,
+    devPort,
+  }: { doc: string; inContainer?: string; devPort?: number; scheme?: 'nbd' | 'nfs' },
 ): Setting<readonly string[]> {
   const port = fallback ? parseEndpoint(fallback).port : (devPort ?? 2379)
   const allowed = `a list of addresses such as http://localhost:${port} or https://:${port}, separated by commas`

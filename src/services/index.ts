@@ -4,9 +4,11 @@
 import { eventBus } from './bus/definition.ts'
 import { webConsole } from './console/definition.ts'
 import { etcd } from './etcd/definition.ts'
+import { files } from './files/definition.ts'
 import { objectStore } from './objects/definition.ts'
 import { registry } from './registry/definition.ts'
 import type { ServiceDefinition } from './service.ts'
+import { volumes } from './volumes/definition.ts'
 
 export const SERVICES = [
   etcd,
@@ -14,4 +16,6 @@ export const SERVICES = [
   eventBus,
   webConsole,
   objectStore,
+  volumes,
+  files,
 ] as const satisfies readonly ServiceDefinition[]

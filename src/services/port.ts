@@ -7,6 +7,7 @@ import type { HttpHandler, HttpRequest } from '../base/http.ts'
 import type { RpcLimits, RpcMethods } from '../base/rpc.ts'
 import type { Config } from '../broker/settings/load.ts'
 import { type Endpoint, parseEndpoint } from './endpoints.ts'
+import type { TcpHandler } from './tcp-client.ts'
 
 /** The header that marks each request to a sink. Every port refuses it, so a broker never calls a broker. */
 export const WEBHOOK_HEADER = 'loggerhead-webhook'
@@ -86,6 +87,8 @@ export function isOfOtherSite(header: HttpRequest['header'], host: string): bool
 export interface PortHandlers {
   /** Answers the requests that do not use gRPC, with HTTP/1.1 or HTTP/2. */
   readonly http: HttpHandler
+  /** Serves the connections of a port whose endpoints are not those of HTTP. */
+  readonly tcp?: TcpHandler | undefined
   readonly grpc?: RpcMethods | undefined
   /** Returns whether clients must log in. Then they may use any name in `Host`. The default is false. */
   readonly needsLogin?: () => boolean | Promise<boolean>

@@ -74,6 +74,8 @@ export const FeatureLevel = {
   TIERED_STORAGE: 17,
   /** Buckets and access keys. An older broker would compact a blob log without regard to its index. */
   OBJECTS: 18,
+  /** Volumes and file systems, which are blob logs too. */
+  EXPORTS: 19,
 } as const
 
 /** The text for the person who decides to raise the level, for each level. */
@@ -96,10 +98,11 @@ export const levelNotes: Readonly<Record<number, string>> = {
   16: 'the event bus: subscriptions, mirrors, and requests that any broker serves',
   17: 'tiered storage',
   18: "the object store with Amazon's S3 API",
+  19: 'volumes over NBD, and file systems over NFS',
 }
 
 /** The newest level that this build knows. A new cluster begins with it. */
-export const NEWEST_LEVEL = 18
+export const NEWEST_LEVEL = 19
 
 /** The levels that a build supports. */
 export interface LevelRange {

@@ -1,0 +1,34 @@
+/**
+ * Holds the calls of a client while a blob log has no leader. The client is a kernel, which would turn an
+ * error into a failed disk. It can wait for any time.
+ */
+import { type Clock, pause } from '../../base/clock.ts'
+import { KafkaError } from '../../protocol/errors.ts'
+
+const RETRY_MS = 20
+const RETRY_MS_MAX = 500
+/** The errors that no later attempt can avoid. */
+const LASTING = new Set(['UNKNOWN_TOPIC_ID', 'CORRUPT_MESSAGE', 'UNSUPPORTED_VERSION'])
+
+/**
+ * Calls `attempt` until it succeeds, is refused, or fails for good. An attempt that has failed may still take
+ * effect, at any later time. Rejects with the reason of the signal if that is aborted between two attempts.
+ *
+ * @example
+ * await hold(clock, client.signal, () => volume.read('readBlocks', range))
+ */
+export async function hold<Output>(
+  clock: Clock,
+  signal: AbortSignal,
+  attempt: (isRepeated: boolean) => Promise<Output>,
+): Promise<Output> {
+  for (let failures = 0; ; failures++) {
+    signal.throwIfAborted()
+    try {
+      return await attempt(failures > 0)
+    } catch (error) {
+      if (!(error instanceof KafkaError) || LASTING.has(error.error)) throw error
+    }
+    await pause(clock, Math.min(RETRY_MS_MAX, RETRY_MS * 2 ** failures), 'hold-call')
+  }
+}

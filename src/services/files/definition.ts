@@ -1,0 +1,18 @@
+/** File systems: shared folders that are served over NFSv3, with a blob log for each. */
+import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
+import type { ServiceDefinition } from '../service.ts'
+import { settings } from './settings.ts'
+
+export const files = {
+  name: 'files',
+  settings,
+  port: {
+    name: 'nfs',
+    title: 'the file server',
+    setting: 'loggerhead.files.listeners',
+    contents: 'file systems',
+    clients: 'file systems',
+  },
+  blobLog: { prefix: '__files.', featureLevel: FeatureLevel.EXPORTS },
+  load: () => import('./files.ts'),
+} satisfies ServiceDefinition

@@ -1,0 +1,39 @@
+/**
+ * Defines a connection to a port whose protocol is not HTTP. The service pulls bytes, so a client that sends
+ * faster than the service works is slowed down by TCP. `server/tcp-port` implements it.
+ *
+ * Invariant: after the connection has closed, every promise of it rejects with the reason of `signal`.
+ */
+import type { Principal } from '../security/authorizer.ts'
+
+export interface TcpClient {
+  /** The IP address of the client. */
+  readonly host: string
+  /** Aborted when the connection has closed. TCP's keep-alive notices a machine that is gone. */
+  readonly signal: AbortSignal
+  /** Fills a buffer with the next bytes, and resolves with it. Only one call may wait at a time. */
+  read(target: Buffer): Promise<Buffer>
+  /** Sends parts with nothing between them. Resolves when the caller may change them again. */
+  send(parts: readonly Uint8Array[]): Promise<void>
+  /**
+   * Waits for room in the broker's memory for requests, and returns a buffer of this size with any content.
+   * Release it, also after the connection has closed. A client that holds memory which others need, and
+   * neither sends nor reads, loses its connection.
+   */
+  allocate(bytes: number): Promise<{ readonly buffer: Buffer; release(): void }>
+  /**
+   * Sends `consent`, and makes the handshake of TLS. Resolves with the user of the client's certificate, if
+   * it has shown one. Undefined unless the endpoint demands TLS, as `nbds://` does.
+   */
+  readonly startTls: ((consent: Uint8Array) => Promise<Principal | undefined>) | undefined
+  /** Closes the connection at once. */
+  close(): void
+}
+
+/** Ends a connection whose client breaks the protocol. The log gets the message, but no stack. */
+export class ProtocolViolation extends Error {
+  override name = 'ProtocolViolation'
+}
+
+/** Serves a connection. When the promise settles, the connection closes after the bytes that were sent. */
+export type TcpHandler = (client: TcpClient) => Promise<void>

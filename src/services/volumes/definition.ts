@@ -1,0 +1,18 @@
+/** Volumes: replicated disks that are served over NBD, with a blob log for each. */
+import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
+import type { ServiceDefinition } from '../service.ts'
+import { settings } from './settings.ts'
+
+export const volumes = {
+  name: 'volumes',
+  settings,
+  port: {
+    name: 'nbd',
+    title: 'the server of volumes',
+    setting: 'loggerhead.volumes.listeners',
+    contents: 'volumes',
+    clients: 'volumes',
+  },
+  blobLog: { prefix: '__volume.', featureLevel: FeatureLevel.EXPORTS },
+  load: () => import('./volumes.ts'),
+} satisfies ServiceDefinition

@@ -1,0 +1,11 @@
+/** The settings of volumes. Like `definition`, this file is loaded by every start. */
+import { endpoints } from '../endpoints.ts'
+
+export const settings = {
+  'loggerhead.volumes.listeners': endpoints('', {
+    scheme: 'nbd',
+    doc:
+      'Where volumes are served over NBD, such as nbd://localhost:10809. nbds:// demands STARTTLS, and needs a ' +
+      'certificate in listener.name.nbd.ssl.* or ssl.*. Port 0 means any free port. Empty: nowhere.',
+  }),
+}

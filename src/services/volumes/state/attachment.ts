@@ -1,0 +1,119 @@
+/**
+ * Decides which connection may write. The epoch is the fence, and needs no clock. The lease only decides
+ * whether another holder may attach.
+ *
+ *     open ─► attach ─► write, renew, … ─► detach
+ *               ▲          │ StaleEpoch, or an unknown outcome
+ *               └──────────┘
+ *
+ * Invariants:
+ * - A connection attaches only if no other holder has written since it was opened. So its cache is not stale.
+ * - Of two connections of one holder, the one that was opened later wins.
+ * - A holder that has lost the volume without `detach` stays out until an operator releases it.
+ */
+import type { Transaction, View } from '../../../blob-log/blob-log.ts'
+import { putJson, readJson } from '../../../blob-log/records.ts'
+import { type Attachment, type Header, putHeader, refuse, requireHeader, requireRule } from './header.ts'
+
+export const LEASE_MS = 10_000
+const FENCED = Buffer.from('f')
+/** Beyond this number, the holder that was fenced first is forgotten. */
+const FENCED_MAX = 1_000
+
+/** A connection that may write. */
+export interface Claim extends Pick<Attachment, 'holder' | 'connection'> {
+  readonly address: string
+}
+
+/** Opens a volume for a holder. `connection` is missing if it may only read, as while another one has it. */
+export async function open(
+  transaction: Transaction,
+  { holder, address }: Omit<Claim, 'connection'>,
+): Promise<{ size: number; connection?: number }> {
+  const header = await requireHeader(transaction)
+  const { size, attachment } = header
+  if (requireRule(header, address).isReadOnly) return { size }
+  await requireUnfenced(transaction, holder)
+  if (attachment.holder !== holder && hasLease(transaction, attachment)) return { size }
+  // A holder that is still alive must attach before its next write, and so tells this connection of it.
+  putHeader(transaction, { ...header, epoch: transaction.offset })
+  return { size, connection: transaction.offset }
+}
+
+/** Returns a new epoch for the writes of a connection. No write with an earlier one is stored from now on. */
+export async function attach(transaction: Transaction, claim: Claim): Promise<{ epoch: number }> {
+  const { holder, connection } = claim
+  const header = await requireHeader(transaction)
+  const last = header.attachment
+  requireRule(header, claim.address, true)
+  await requireUnfenced(transaction, holder)
+  if (last.holder === holder) {
+    if (connection < last.connection) refuse('Fenced', `a newer connection of ${holder} has taken over`)
+    if (connection === last.connection && !last.renewed) refuse('Fenced', 'the attachment has ended')
+  } else {
+    if (connection < last.epoch) refuse('Fenced', 'the volume has changed since the connection was opened')
+    if (hasLease(transaction, last)) refuse('Fenced', `${last.holder} holds the volume`)
+    await fence(transaction, last)
+  }
+  const epoch = transaction.offset
+  const attachment = { holder, connection, epoch, renewed: transaction.tenure }
+  putHeader(transaction, { ...header, epoch, attachment })
+  return { epoch }
+}
+
+/** Extends the lease of the attached connection. */
+export async function renew(transaction: Transaction, claim: Claim): Promise<void> {
+  const header = await requireHeader(transaction)
+  requireRule(header, claim.address, true)
+  if (!isAttached(header, claim)) refuse('Fenced', 'the connection has lost the volume')
+  putHeader(transaction, { ...header, attachment: { ...header.attachment, renewed: transaction.tenure } })
+}
+
+/** Ends the attachment of a connection, if it has one. */
+export async function detach(transaction: Transaction, claim: Claim): Promise<void> {
+  const header = await requireHeader(transaction)
+  if (isAttached(header, claim)) putHeader(transaction, ended(transaction, header))
+}
+
+/** Lets the fenced holders in again. With `isForced`, the present holder is fenced in their place. */
+export async function release(transaction: Transaction, { isForced }: { isForced?: boolean }): Promise<void> {
+  const header = await requireHeader(transaction)
+  transaction.delete(FENCED)
+  if (isForced) putHeader(transaction, await evict(transaction, header))
+}
+
+/** Fences the holder, if there is one. Returns a header with which no open connection can attach. */
+export async function evict(transaction: Transaction, header: Header): Promise<Header> {
+  const epoch = transaction.offset
+  await fence(transaction, header.attachment)
+  return { ...header, epoch, attachment: { holder: '', connection: epoch, epoch } }
+}
+
+/** A new leader does not know when the holder was last heard, and grants it a whole lease. */
+export function hasLease({ tenure }: Transaction, { renewed }: Attachment): boolean {
+  return renewed !== undefined && tenure.ms - (renewed.term === tenure.term ? renewed.ms : 0) < LEASE_MS
+}
+
+export async function readFenced(view: View): Promise<string[]> {
+  return (await readJson<string[]>(view, FENCED)) ?? []
+}
+
+function isAttached({ attachment }: Header, { connection }: Claim): boolean {
+  return attachment.connection === connection && attachment.renewed !== undefined
+}
+
+function ended({ offset }: Transaction, header: Header): Header {
+  return { ...header, epoch: offset, attachment: { ...header.attachment, renewed: undefined } }
+}
+
+async function fence(transaction: Transaction, { holder, renewed }: Attachment): Promise<void> {
+  if (renewed) putJson(transaction, FENCED, [...(await readFenced(transaction)), holder].slice(-FENCED_MAX))
+}
+
+async function requireUnfenced(view: View, holder: string): Promise<void> {
+  if ((await readFenced(view)).includes(holder))
+    refuse(
+      'Fenced',
+      `${holder} has lost the volume: unmount it there, then run \`loggerhead volume release\``,
+    )
+}

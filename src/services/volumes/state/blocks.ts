@@ -1,0 +1,153 @@
+/**
+ * Reads and writes the bytes of a volume.
+ *
+ * Invariants:
+ * - A block changes as a whole, and only with the present epoch.
+ * - A write removes the versions of its blocks that nobody sees any more. A block of zeros has no data.
+ */
+import type { Transaction, View } from '../../../blob-log/blob-log.ts'
+import { BLOCK_BYTES, type Header, refuse, requireHeader, requireRule } from './header.ts'
+import { blockKey, findData, neededOf, readPage, readVersions, type Version } from './versions.ts'
+
+/** The most that one command writes, because a read checks the whole batch of its block. */
+export const WRITE_BYTES_MAX = 64 << 10
+/** The most that one query reads. */
+export const READ_BYTES_MAX = 256 << 10
+
+const ZEROS = Buffer.alloc(BLOCK_BYTES)
+const NO_DATA = Buffer.alloc(0)
+
+/** Bytes of the volume, or of the snapshot with a generation, for the client with an address. */
+export interface Range extends Record<'offset' | 'length', number> {
+  readonly address: string
+  readonly snapshot?: number | undefined
+}
+
+interface Writer {
+  readonly address: string
+  readonly epoch: number
+}
+
+/** Writes at any offset. Parts of blocks are merged with the bytes that are there. */
+export async function write(
+  transaction: Transaction,
+  { offset, data, ...writer }: Writer & { offset: number; data: Buffer },
+): Promise<void> {
+  const header = await requireWriter(transaction, writer, offset + data.length)
+  const { generation } = header
+  const [first, end] = blocksOf(offset, data.length)
+  // Before the first snapshot, a block has one possible key. So a write needs no scan.
+  const known = generation > 0 ? await readVersions(transaction, first, end) : undefined
+  let hasData = false
+  for (let block = first; block < end; block++) {
+    const versions = known
+      ? (known.get(block) ?? [])
+      : [{ key: blockKey(block, 0), generation, isZero: false }]
+    const at = block * BLOCK_BYTES - offset
+    let bytes = data.subarray(Math.max(0, at), at + BLOCK_BYTES)
+    if (bytes.length < BLOCK_BYTES) {
+      const key = findData(versions, header, generation)
+      const merged = Buffer.from((key && (await transaction.get(key))) ?? ZEROS)
+      merged.set(bytes, Math.max(0, -at))
+      bytes = merged
+    }
+    if (bytes.equals(ZEROS)) {
+      if (known || (await transaction.has(versions[0]!.key))) replace(transaction, header, block, versions)
+    } else {
+      replace(transaction, header, block, versions, bytes)
+      hasData = true
+    }
+  }
+  if (hasData && !transaction.hasRoom) refuse('NoSpace', 'the disk of the broker is full')
+}
+
+/** Turns whole blocks into zeros, in one bounded step. Returns the block at which the next step begins. */
+export async function trim(
+  transaction: Transaction,
+  { first, end, ...writer }: Writer & { first: number; end: number },
+): Promise<{ next: number }> {
+  const header = await requireWriter(transaction, writer, end * BLOCK_BYTES)
+  const page = await readPage(transaction, first, end)
+  for (const [block, versions] of page.blocks) replace(transaction, header, block, versions)
+  return { next: page.end }
+}
+
+export async function read(view: View, range: Range): Promise<{ data: Buffer }> {
+  const { offset, length } = range
+  const { header, viewer } = await requireReader(view, range)
+  const [first, end] = blocksOf(offset, length)
+  const found: [block: number, key: Buffer][] = []
+  if (header.generation === 0)
+    for (let block = first; block < end; block++) found.push([block, blockKey(block, 0)])
+  else
+    for (const [block, versions] of await readVersions(view, first, end)) {
+      const key = findData(versions, header, viewer)
+      if (key) found.push([block, key])
+    }
+  const data = Buffer.allocUnsafe(length).fill(0)
+  await view.getEach(
+    found.map(([, key]) => key),
+    (bytes, index) => {
+      const at = found[index]![0] * BLOCK_BYTES - offset
+      bytes.copy(data, Math.max(0, at), Math.max(0, -at))
+    },
+  )
+  return { data }
+}
+
+/** Returns where a range has data, as lengths in bytes. They begin at its offset, and may end before it. */
+export async function extents(view: View, range: Range): Promise<{ length: number; hasData: boolean }[]> {
+  const { header, viewer } = await requireReader(view, range)
+  const page = await readPage(view, ...blocksOf(range.offset, range.length))
+  const found: { length: number; hasData: boolean }[] = []
+  let at = range.offset
+  const extendTo = (block: number, hasData: boolean) => {
+    const length = Math.min(block * BLOCK_BYTES, range.offset + range.length) - at
+    if (length <= 0) return
+    if (found.at(-1)?.hasData === hasData) found.at(-1)!.length += length
+    else found.push({ length, hasData })
+    at += length
+  }
+  for (const [block, versions] of page.blocks) {
+    extendTo(block, false)
+    extendTo(block + 1, findData(versions, header, viewer) !== undefined)
+  }
+  extendTo(page.end, false)
+  return found
+}
+
+/** Sets a block to `data` or to zeros, and removes the versions that this makes needless. */
+function replace(
+  transaction: Transaction,
+  header: Header,
+  block: number,
+  versions: readonly Version[],
+  data?: Buffer,
+): void {
+  const { generation } = header
+  const older = versions.filter(version => version.generation < generation)
+  const newest = { key: blockKey(block, generation), generation, isZero: !data }
+  const needed = neededOf([newest, ...older], header)
+  for (const version of versions) if (!needed.includes(version)) transaction.delete(version.key)
+  if (needed[0] === newest) transaction.put(newest.key, data ?? NO_DATA)
+}
+
+async function requireWriter(view: View, { address, epoch }: Writer, endBytes: number): Promise<Header> {
+  const header = await requireHeader(view)
+  requireRule(header, address, true)
+  if (epoch !== header.epoch) refuse('StaleEpoch', 'the volume was opened or attached again')
+  if (endBytes > header.size) refuse('NoSpace', 'the write ends after the end of the volume')
+  return header
+}
+
+async function requireReader(view: View, { address, snapshot }: Range) {
+  const header = await requireHeader(view)
+  requireRule(header, address)
+  if (snapshot !== undefined && !header.snapshots.includes(snapshot))
+    refuse('NoSuchSnapshot', 'the snapshot is deleted')
+  return { header, viewer: snapshot ?? header.generation }
+}
+
+function blocksOf(offset: number, length: number): [first: number, end: number] {
+  return [Math.floor(offset / BLOCK_BYTES), Math.ceil((offset + length) / BLOCK_BYTES)]
+}

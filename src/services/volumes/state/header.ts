@@ -1,0 +1,85 @@
+/**
+ * The records of a volume, and its header. docs/formats/volume.md has their values.
+ *
+ *     h                             the header
+ *     d block(5) ~generation(4)     data: 4 KiB, or nothing for zeros that hide an older generation
+ *     s name                        a snapshot
+ *     f                             the holders that have lost the volume without a goodbye
+ *     g                             the progress of the sweep
+ *
+ * Epochs are offsets in the log. So none is used twice, not even after a restore.
+ */
+import { Refusal, type Transaction, type View } from '../../../blob-log/blob-log.ts'
+import { putJson, readJson } from '../../../blob-log/records.ts'
+import { findRule, type StoredRule } from '../../exports/rules.ts'
+
+export const BLOCK_BYTES = 4_096
+/** A block's number has five bytes. */
+export const VOLUME_BYTES_MAX = 2 ** 50
+
+const HEADER = Buffer.from('h')
+
+export interface Header {
+  /** In bytes, a multiple of 512. */
+  readonly size: number
+  readonly rules: readonly StoredRule[]
+  /** Writes go to this generation. Each snapshot and each rollback begins a new one. */
+  readonly generation: number
+  /** The generations of the snapshots, in ascending order. */
+  readonly snapshots: readonly number[]
+  /** The generations that were rolled back and still have records, as the first and the last of each run. */
+  readonly hidden: readonly (readonly [first: number, last: number])[]
+  /** Only a write with this epoch is stored. */
+  readonly epoch: number
+  /** The last attachment. It stays when it has ended. */
+  readonly attachment: Attachment
+}
+
+export interface Attachment {
+  /** Empty if nobody has attached since the volume was created or rolled back. */
+  readonly holder: string
+  /** The epoch at which the holder's connection was opened. */
+  readonly connection: number
+  /** The epoch at which it has attached for the last time. */
+  readonly epoch: number
+  /** The last sign of life. Missing if the attachment has ended. */
+  readonly renewed?: Transaction['tenure'] | undefined
+}
+
+export type ErrorCode =
+  | 'NoSuchVolume'
+  | 'NoSuchSnapshot'
+  | 'AlreadyExists'
+  /** The address list does not allow it. */
+  | 'AccessDenied'
+  /** The connection has lost the volume, or cannot get it. */
+  | 'Fenced'
+  /** Nothing was written. The connection must attach again. */
+  | 'StaleEpoch'
+  | 'InUse'
+  | 'NoSpace'
+  | 'Invalid'
+
+export function refuse(code: ErrorCode, message: string): never {
+  throw new Refusal(code, message)
+}
+
+export function findHeader(view: View): Promise<Header | undefined> {
+  return readJson<Header>(view, HEADER)
+}
+
+export async function requireHeader(view: View): Promise<Header> {
+  return (await findHeader(view)) ?? refuse('NoSuchVolume', 'the creation of the volume has not finished')
+}
+
+export function putHeader(transaction: Transaction, header: Header): void {
+  putJson(transaction, HEADER, header)
+}
+
+/** Returns the rule for a client's address, which is a result of `ipPrefixOf`. */
+export function requireRule({ rules }: Header, address: string, isWrite = false): StoredRule {
+  const rule = findRule(rules, address)
+  if (!rule) refuse('AccessDenied', "the volume's list does not have the address of the client")
+  if (isWrite && rule.isReadOnly) refuse('AccessDenied', 'the address of the client may only read')
+  return rule
+}

@@ -1,0 +1,91 @@
+/** The state machine of a volume: the one list of its commands and queries. All of them are pure. */
+import type { BlobLog, BlobMachine, Transaction, View } from '../../../blob-log/blob-log.ts'
+import { hasLetter } from '../../../blob-log/records.ts'
+import { type ExportRule, toStored } from '../../exports/rules.ts'
+import { attach, detach, hasLease, open, readFenced, release, renew } from './attachment.ts'
+import { extents, read, trim, write } from './blocks.ts'
+import { findHeader, putHeader, refuse, requireHeader, requireRule, VOLUME_BYTES_MAX } from './header.ts'
+import {
+  deleteSnapshot,
+  isSweeping,
+  listSnapshots,
+  requireSnapshot,
+  rollback,
+  snapshot,
+  sweep,
+} from './snapshots.ts'
+
+export const volumeMachine = {
+  isData: key => hasLetter(key, 'd'),
+  commands: {
+    initialize,
+    configure,
+    describe,
+    open,
+    attach,
+    renew,
+    detach,
+    release,
+    write,
+    trim,
+    snapshot,
+    deleteSnapshot,
+    rollback,
+    sweep,
+  },
+  // A write is not: its first copy could still arrive after newer data.
+  idempotent: new Set(['describe', 'open', 'attach', 'renew', 'detach', 'sweep']),
+  queries: { inspect, read, extents },
+} satisfies BlobMachine
+
+export type VolumeMachine = typeof volumeMachine
+export type Volume = BlobLog<VolumeMachine>
+
+interface Configuration {
+  readonly size: number
+  readonly rules: readonly ExportRule[]
+}
+
+async function initialize(transaction: Transaction, { size, rules }: Configuration): Promise<void> {
+  if (await findHeader(transaction)) refuse('AlreadyExists', 'the volume exists')
+  requireSize(size)
+  const epoch = transaction.offset
+  const attachment = { holder: '', connection: epoch, epoch }
+  const empty = { generation: 0, snapshots: [], hidden: [], epoch, attachment }
+  putHeader(transaction, { size, rules: toStored(rules), ...empty })
+}
+
+/** Lets a volume grow, or replaces its address list. */
+async function configure(transaction: Transaction, change: Partial<Configuration>): Promise<void> {
+  const header = await requireHeader(transaction)
+  const { size = header.size, rules = header.rules } = change
+  requireSize(size)
+  if (size < header.size) refuse('Invalid', `a volume cannot shrink, and this one has ${header.size} bytes`)
+  putHeader(transaction, { ...header, size, rules: toStored(rules) })
+}
+
+/** Returns what an operator sees. It changes nothing, but only the leader knows of the lease. */
+async function describe(transaction: Transaction, _: object) {
+  const { size, rules, attachment } = await requireHeader(transaction)
+  return {
+    size,
+    rules: rules.map(({ prefix: _prefix, ...rule }): ExportRule => rule),
+    holder: attachment.renewed && { name: attachment.holder, hasLease: hasLease(transaction, attachment) },
+    fenced: await readFenced(transaction),
+    snapshots: await listSnapshots(transaction),
+    isSweeping: await isSweeping(transaction),
+  }
+}
+
+/** Opens a volume or one of its snapshots for reading. */
+async function inspect(view: View, input: { address: string; snapshot?: string | undefined }) {
+  const header = await requireHeader(view)
+  requireRule(header, input.address)
+  const found = input.snapshot === undefined ? undefined : await requireSnapshot(view, input.snapshot)
+  return { size: (found ?? header).size, snapshot: found?.generation }
+}
+
+function requireSize(size: number): void {
+  if (!(size > 0 && size <= VOLUME_BYTES_MAX && size % 512 === 0))
+    refuse('Invalid', `the size is ${size}, but it must be a multiple of 512 bytes, and at most 1 PiB`)
+}

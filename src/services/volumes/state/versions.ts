@@ -1,0 +1,82 @@
+/**
+ * Finds the versions of blocks. A block has at most one record for each generation. A reader sees the newest
+ * one that is not above its own generation, and was not rolled back. A block without any has only zeros.
+ */
+import type { View } from '../../../blob-log/blob-log.ts'
+import { keyAfter } from '../../../blob-log/records.ts'
+import type { Header } from './header.ts'
+
+const LETTER = 'd'.charCodeAt(0)
+const GENERATION_MAX = 2 ** 32 - 1
+/** The records in a page of the index. It bounds the work of a step in a trim or a sweep. */
+const PAGE_RECORDS = 512
+
+export interface Version {
+  readonly key: Buffer
+  readonly generation: number
+  readonly isZero: boolean
+}
+
+/** The blocks with records, from some block up to `end`. The newest version of each is the first. */
+export interface Page {
+  readonly blocks: ReadonlyMap<number, readonly Version[]>
+  readonly end: number
+}
+
+export function blockKey(block: number, generation = GENERATION_MAX): Buffer {
+  const key = Buffer.allocUnsafe(10)
+  key[0] = LETTER
+  key.writeUIntBE(block, 1, 5)
+  key.writeUInt32BE(GENERATION_MAX - generation, 6)
+  return key
+}
+
+/** Returns the first blocks of a range, each with all its versions. */
+export async function readPage(view: View, first: number, end: number): Promise<Page> {
+  const blocks = new Map<number, Version[]>()
+  for (let from = blockKey(first), last = first; ; ) {
+    const entries = await view.scan({ from, to: blockKey(end) }, PAGE_RECORDS)
+    for (const { key, valueBytes } of entries) {
+      last = key.readUIntBE(1, 5)
+      if (!blocks.has(last)) blocks.set(last, [])
+      blocks.get(last)!.push({ key, generation: GENERATION_MAX - key.readUInt32BE(6), isZero: !valueBytes })
+    }
+    if (entries.length < PAGE_RECORDS) return { blocks, end }
+    // The last block may have more versions.
+    if (blocks.size > 1 && blocks.delete(last)) return { blocks, end: last }
+    from = keyAfter(entries.at(-1)!.key)
+  }
+}
+
+/** Returns the blocks of a short range that have records. */
+export async function readVersions(view: View, first: number, end: number): Promise<Page['blocks']> {
+  const page = await readPage(view, first, end)
+  return page.end === end
+    ? page.blocks
+    : new Map([...page.blocks, ...(await readVersions(view, page.end, end))])
+}
+
+/** Returns the key of the data that a generation sees, unless it sees zeros. */
+export function findData(versions: readonly Version[], header: Header, viewer: number): Buffer | undefined {
+  const version = versions.find(({ generation }) => generation <= viewer && !isHidden(header, generation))
+  return version?.isZero === false ? version.key : undefined
+}
+
+/** Returns the versions that the volume or a snapshot needs. The others can go. */
+export function neededOf(versions: readonly Version[], header: Header): Version[] {
+  const needed: Version[] = []
+  let newer = Infinity
+  for (const version of versions) {
+    const { generation } = version
+    if (isHidden(header, generation)) continue
+    if (newer === Infinity || header.snapshots.some(one => one >= generation && one < newer))
+      needed.push(version)
+    newer = generation
+  }
+  while (needed.at(-1)?.isZero) needed.pop()
+  return needed
+}
+
+function isHidden({ hidden }: Header, generation: number): boolean {
+  return hidden.some(([first, last]) => generation >= first && generation <= last)
+}

@@ -1,0 +1,20 @@
+/** Connects the parts of the server of volumes. */
+import { hasLetter } from '../../blob-log/records.ts'
+import { type Job, keepRunning } from '../../blob-log/upkeep.ts'
+import type { Service, ServiceHost } from '../service.ts'
+import type { settings } from './settings.ts'
+import { type VolumeMachine, volumeMachine } from './state/machine.ts'
+
+export const blobMachine = volumeMachine
+
+const sweeping: Job<VolumeMachine> = {
+  name: 'the sweep of old versions',
+  delayAfter: key => (hasLetter(key, 'g') ? 0 : undefined),
+  run: async volume => ((await volume.write('sweep', {})).isDone ? undefined : 0),
+}
+
+export async function open(host: ServiceHost<typeof settings>): Promise<Service<VolumeMachine>> {
+  return {
+    leadBlobLog: leadership => keepRunning(sweeping, leadership, host.clock),
+  }
+}
