@@ -11,7 +11,7 @@ import { HttpError, type HttpRequest, type HttpResponse } from '../base/http.ts'
 import { responseTo } from '../base/http-exchange.ts'
 import type { Address } from '../base/network.ts'
 import { SAME_THREAD, type Thread } from '../base/threads/thread.ts'
-import type { BlobMachine } from '../blob-log/blob-log.ts'
+import type { BlobLogs, BlobMachine } from '../blob-log/blob-log.ts'
 import { blobTopicOf } from '../broker/blobs/blob-topic.ts'
 import type { Broker, StartOptions } from '../broker/broker.ts'
 import type { ServiceListeners } from '../broker/cluster-options.ts'
@@ -176,6 +176,11 @@ export class HostedService {
     return this.#sharedLog
   }
 
+  async blobLogs<Machine extends BlobMachine>(): Promise<BlobLogs<Machine>> {
+    const [blobs, { blobMachine }] = await Promise.all([this.#siblings.blobs(), this.definition.load()])
+    return blobs.logsOf(this.#blobTopic!, blobMachine as Machine)
+  }
+
   /** Returns the check for a topic that demands schemas. Its first use loads the service. */
   checkOf(rules: SchemaRules): CheckRecords {
     return (records, count) =>
@@ -216,7 +221,7 @@ export class HostedService {
 
   async #load(): Promise<PortHandlers> {
     const broker = await this.#broker
-    const { open, blobMachine } = await this.definition.load()
+    const { open } = await this.definition.load()
     if (this.#isClosed) throw new Error('the broker stops')
     const shared = {
       ...this.#context,
@@ -228,8 +233,7 @@ export class HostedService {
       pastTopics: this.#pastTopics,
       readAsset: this.#readAsset,
       sharedLog: () => this.sharedLog(),
-      blobLogs: async <Machine extends BlobMachine>() =>
-        (await this.#siblings.blobs()).logsOf(this.#blobTopic!, blobMachine as Machine),
+      blobLogs: <Machine extends BlobMachine>() => this.blobLogs<Machine>(),
     }
     const service = await open(serviceHostOf(this.definition.name, shared, broker, this.#servedPort))
     this.#service = service

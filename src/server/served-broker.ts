@@ -10,6 +10,7 @@
 import { HttpError, type HttpHandler, type HttpRequest, type HttpResponse } from '../base/http.ts'
 import { NO_BODY } from '../base/http-exchange.ts'
 import type { Address } from '../base/network.ts'
+import type { BlobLogs, BlobMachine } from '../blob-log/blob-log.ts'
 import { type Broker, type Extensions, type StartOptions, startBroker } from '../broker/broker.ts'
 import { PeerMethod } from '../cluster/links/peer-methods.ts'
 import { KafkaError } from '../protocol/errors.ts'
@@ -49,6 +50,8 @@ export interface ServedBroker {
   readonly monitor: HttpHandler
   /** Returns a service by its name, and loads it if necessary. */
   service(name: string): Promise<Service>
+  /** Returns the blob logs of a service by its name. They check no rights. */
+  blobLogs<Machine extends BlobMachine>(name: string): Promise<BlobLogs<Machine>>
   /** Lets the services forget what they have in memory. */
   resetServices(): Promise<void>
   close(): Promise<void>
@@ -107,10 +110,7 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
         services.flatMap(({ port, addresses }) => (port ? [[port.name, addresses]] : [])),
       ),
       monitor: metrics,
-      service: name => services.find(({ definition }) => definition.name === name)!.require(),
-      async resetServices() {
-        await Promise.all(services.map(service => service.reset()))
-      },
+      ...accessTo(services),
       async close() {
         phase.isStopping = true
         await closeServices()
@@ -121,6 +121,17 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
     started.reject(error)
     await Promise.all([closeServices(), healthPort?.close()])
     throw error
+  }
+}
+
+function accessTo(services: HostedService[]): Pick<ServedBroker, 'service' | 'blobLogs' | 'resetServices'> {
+  const find = (name: string) => services.find(({ definition }) => definition.name === name)!
+  return {
+    service: name => find(name).require(),
+    blobLogs: name => find(name).blobLogs(),
+    async resetServices() {
+      await Promise.all(services.map(service => service.reset()))
+    },
   }
 }
 

@@ -13,7 +13,7 @@ import { configOf } from '../../src/embedded/broker-options.ts'
 import type { BrokerSettings } from '../../src/embedded/settings.ts'
 import { CreateTopics } from '../../src/protocol/messages/create-topics.ts'
 import type { Api, Decoded, Encodable, Fields } from '../../src/protocol/schema.ts'
-import { startServedBroker } from '../../src/server/served-broker.ts'
+import { type ServedBroker, startServedBroker } from '../../src/server/served-broker.ts'
 import type { Services } from '../../src/services/catalogue.ts'
 import { etcd } from '../../src/services/etcd/definition.ts'
 import { SERVICES } from '../../src/services/index.ts'
@@ -47,6 +47,8 @@ export class SimulatedCluster {
   readonly hosts = new Map<number, SimulatedHost>()
   /** Closing one of them also closes its ports. */
   readonly brokers = new Map<number, Broker>()
+  /** The same brokers with their services, as of their last start. */
+  readonly served = new Map<number, ServedBroker>()
   readonly #settings: Settings
   readonly #listed: readonly number[]
   readonly #ports = new Map<string, PortClient>()
@@ -159,6 +161,7 @@ export class SimulatedCluster {
     })
     const broker = { ...served.broker, close: served.close }
     this.brokers.set(nodeId, broker)
+    this.served.set(nodeId, served)
     return broker
   }
 
