@@ -107,6 +107,7 @@ export class MemoryBlobLog<Machine extends BlobMachine> {
 function sent(value: unknown): unknown {
   if (value === undefined) return undefined
   if (typeof value !== 'object') return value
+  if (Array.isArray(value)) return JSON.parse(JSON.stringify(value))
   const { data, ...rest } = value as { data?: Buffer }
   return { ...JSON.parse(JSON.stringify(rest)), ...(data && { data }) }
 }
