@@ -128,6 +128,8 @@ describe.concurrent('offsets', () => {
 describe.concurrent('records', () => {
   scenario('fetches across the border', async topic => {
     await filled(topic)
+    // The start of the local log moves first. The segments before it are deleted when that is durable.
+    await until('the segments to be deleted', async () => (await topic.size()) < 4 * BATCH_BYTES)
     return {
       fetches: await topic.fetches(0, 9, 15, 39, 40, 59, 60, 65, 66),
       localBytes: await topic.size(),
