@@ -1,7 +1,7 @@
 /**
  * Defines a blob log: a replicated map from keys to values that may be as large as a disk. It is one
- * compacted partition, and an index in an engine (the idea of Bitcask, under Raft). A bucket is a blob log.
- * docs/internals/blob-log.md follows a write and a deletion through its parts.
+ * compacted partition, and an index in an engine (the idea of Bitcask, under Raft). Buckets, volumes and
+ * file systems are blob logs. docs/internals/blob-log.md follows a write and a deletion through the parts.
  *
  *     write(command) ─► leader: command(transaction) ─► one batch ─► majority ─► index on each replica
  *     read(query)    ─► any replica: ReadIndex ─► query(snapshot of the index) ─► data from the log
