@@ -234,10 +234,9 @@ export class IndexView implements View {
     let done = 0
     try {
       for await (const { entries, end } of readCommitted(partition, run[0]!.offset, bytes)) {
-        for (const { offset, key, value } of entries as LoggedRecord[]) {
-          const wanted = run[done]
-          if (wanted?.offset === offset && value && key.equals(wanted.key)) take(value, run[done++]!.index)
-        }
+        for (const { offset, key, value } of entries as LoggedRecord[])
+          while (run[done]?.offset === offset && value && key.equals(run[done]!.key))
+            take(value, run[done++]!.index)
         if (done === run.length) return
         if (run[done]!.offset < end) break
       }

@@ -13,11 +13,12 @@ import { readContent } from '../../src/services/objects/store/blob-reader.ts'
 import { BlobWriter } from '../../src/services/objects/store/blob-writer.ts'
 import { createBucket, deleteBucket } from '../../src/services/objects/store/buckets.ts'
 import type { ServiceHost } from '../../src/services/service.ts'
-import { bucketPartitionOf, recordsOf } from '../support/blob-replicas.ts'
+import { blobPartitionOf, recordsOf } from '../support/blob-replicas.ts'
 import { SLICE_STEP } from '../support/effort.ts'
 import { playS3 } from '../support/s3-scene.ts'
 import { SimulatedCluster } from '../support/simulated-cluster.ts'
 
+const TOPIC = '__bucket.b'
 const MIB = 1 << 20
 const cause = { user: 'ann' }
 const urlOf = (nodeId: number) => `http://broker-${nodeId}:9000`
@@ -68,7 +69,7 @@ class Scene {
   }
 
   broker = (nodeId: number) => this.cluster.brokers.get(nodeId)!
-  partition = (nodeId: number) => bucketPartitionOf(this.broker(nodeId), 'b')!
+  partition = (nodeId: number) => blobPartitionOf(this.broker(nodeId), TOPIC)!
   bucket = async (nodeId = this.leader) => (await (await this.buckets(nodeId)).find('b'))!
 
   async buckets(nodeId: number) {
@@ -139,10 +140,10 @@ test('a tombstone stays while an earlier segment has its key, so a rebuilt index
     await bucket.write('deleteObject', { key: 'small', cause })
     await scene.churn(bucket)
     await scene.shrinks(1, 1.1 * MIB)
-    const records = await recordsOf(scene.broker(1), 'b')
+    const records = await recordsOf(scene.broker(1), TOPIC)
     await scene.restartWithoutIndex(1)
     expect(await outcomeOf(scene.get(await scene.bucket(1), 'small'))).toBe('NoSuchKey')
-    expect(await recordsOf(scene.broker(1), 'b')).toEqual(records)
+    expect(await recordsOf(scene.broker(1), TOPIC)).toEqual(records)
   }))
 
 test.each([
@@ -188,7 +189,7 @@ test('a follower that catches up over a compacted value does not show the one be
     await scene.shrinks(leader, 4 * MIB)
     cluster.simulation.network.heal(...link)
     await cluster.until(
-      () => cluster.leadersOf('__bucket.b', followers[0]!)[0]! > 0 || log.committedEnd >= readIndex,
+      () => cluster.leadersOf(TOPIC, followers[0]!)[0]! > 0 || log.committedEnd >= readIndex,
     )
     answer.resolve(readIndex)
     expect((await reading).version.content.size).toBe(2)
@@ -209,7 +210,7 @@ test('tombstones stay until an absent follower has them, and go then', () =>
     await scene.cluster.pause(2_000)
     await scene.churn(bucket) // only an append tells a follower what all replicas have
     for (const nodeId of scene.cluster.nodes) await scene.shrinks(nodeId, 5_000)
-    expect((await recordsOf(scene.broker(absent), 'b')).filter(line => line[0] !== 's')).toEqual([])
+    expect((await recordsOf(scene.broker(absent), TOPIC)).filter(line => line[0] !== 's')).toEqual([])
   }))
 
 test('a power cut at any step of a compaction loses no object, and brings none back', () =>
@@ -234,7 +235,7 @@ test('a power cut at any step of a compaction loses no object, and brings none b
       else if (step % 2 === 0) await cluster.start(1)
       else await scene.restartWithoutIndex(1)
       expect(await scene.get(await scene.bucket(1), 'kept')).toBe(100 + step)
-      expect((await recordsOf(scene.broker(1), 'b')).map(line => line[0]).join('')).toBe('cds')
+      expect((await recordsOf(scene.broker(1), TOPIC)).map(line => line[0]).join('')).toBe('cds')
       await scene.shrinks(1, MIB)
     }
   }))
@@ -321,7 +322,7 @@ test.each([
       expect(await read()).toBe('CORRUPT_MESSAGE')
       await cluster.pause(30_000)
       expect(await read()).toBe(outcome)
-      const held = recordsOf(scene.broker(leader), 'b')
+      const held = recordsOf(scene.broker(leader), TOPIC)
       expect(await outcomeOf(held)).toBe(outcome)
     }),
 )

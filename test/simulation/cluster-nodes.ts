@@ -13,7 +13,7 @@ import type { Thread } from '../../src/base/threads/thread.ts'
 import type { Broker } from '../../src/broker/broker.ts'
 import { RACK_AWARE_SELECTOR } from '../../src/broker/settings/broker-settings.ts'
 import { loadConfig } from '../../src/broker/settings/load.ts'
-import { startServedBroker } from '../../src/server/served-broker.ts'
+import { type ServedBroker, startServedBroker } from '../../src/server/served-broker.ts'
 import { allSettings } from '../../src/services/catalogue.ts'
 import { ambush } from './ambush.ts'
 import { delayFrames, type Stall } from './delayed-frames.ts'
@@ -62,6 +62,8 @@ export class ClusterNode {
   readonly host: SimulatedHost
   /** Undefined while the broker is down or starts. Closing it also closes its ports. */
   broker: Broker | undefined
+  /** Those of the broker that has started last. */
+  blobLogs!: ServedBroker['blobLogs']
   isUp = false
   /** False before the machine is set up, and after it was taken away. Nothing starts it then. */
   isPresent = true
@@ -133,9 +135,10 @@ export class ClusterNodes {
     const openThread = () => slowThread(world.clock, world.random.fork('thread'))
     const options = { ...world, openThread, config, logger: this.#loggerOf(node, isPresent) }
     startServedBroker(options).then(
-      ({ broker, close }) => {
+      ({ broker, close, blobLogs }) => {
         if (!isPresent()) return
         node.broker = { ...broker, close }
+        node.blobLogs = blobLogs
         this.onStarted(broker)
         this.#simulation.note(`node ${node.id} has started`)
         broker.failed.then(error => isPresent() && this.#ended(node, error))

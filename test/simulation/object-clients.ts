@@ -6,12 +6,11 @@ import { hash } from 'node:crypto'
 import { pause } from '../../src/base/clock.ts'
 import type { Random } from '../../src/base/random.ts'
 import { PENDING_MS } from '../../src/services/objects/state/blobs.ts'
-import { BLOBS_ENGINE_FOLDER } from '../../src/storage/directory/engine-folder.ts'
-import { bucketPartitionOf, recordsOf } from '../support/blob-replicas.ts'
 import { PortClient, type SentHeaders } from '../support/port-client.ts'
 import type { Stage } from '../workloads/stage.ts'
 import { createTopic, readAll } from '../workloads/topics.ts'
-import { type ClusterNode, type ClusterNodes, DIRECTORIES, s3AddressOf } from './cluster-nodes.ts'
+import { BlobWatch, type Until } from './blob-watch.ts'
+import { type ClusterNode, type ClusterNodes, s3AddressOf } from './cluster-nodes.ts'
 import { FAULTS_MS } from './fault-plan.ts'
 import { findMisfit, type Operation, type Values } from './linearizability.ts'
 import type { Simulation } from './simulation.ts'
@@ -25,10 +24,7 @@ const OPERATIONS = 30
 const PAUSE_MS = 400
 const SIZES = [7, 7, 5_000, 100_000, 262_144, 300_000, 900_000]
 const PATIENCE_MS = 20_000
-/** The log of an empty bucket has its configuration, the marks of elections, and a little garbage. */
-const EMPTY_BYTES_MAX = 32 << 10
 
-type Until = (findReason: () => Promise<string | undefined> | string | undefined) => Promise<void>
 type Answer = { status: number; headers: SentHeaders; body: Buffer }
 
 const textsOf = ({ body }: Answer, name: string) =>
@@ -40,6 +36,7 @@ export class ObjectClients {
   readonly #simulation: Simulation
   readonly #nodes: ClusterNodes
   readonly #stage: Stage
+  readonly #watch: BlobWatch
   readonly #random: Random
   readonly #fail: (text: string) => void
   /** The size of each value. Its body repeats its name. */
@@ -55,6 +52,7 @@ export class ObjectClients {
     this.#simulation = simulation
     this.#nodes = nodes
     this.#stage = stage
+    this.#watch = new BlobWatch(simulation, nodes, `__bucket.${BUCKET}`)
     this.#random = stage.random
     this.#fail = fail
   }
@@ -78,7 +76,8 @@ export class ObjectClients {
         await this.#operate(this.#pick(KEYS))
       }
     }
-    if (this.#random.below(2) === 0) void this.#pause(FAULTS_MS).then(() => this.#loseIndex())
+    if (this.#random.below(2) === 0)
+      void this.#pause(FAULTS_MS).then(() => this.#watch.loseIndex(this.#random))
     await Promise.all(Array.from({ length: CLIENTS }, play))
   }
 
@@ -88,10 +87,10 @@ export class ObjectClients {
     for (const node of this.#nodes.all) for (const key of KEYS) await this.#get(key, node)
     const misfit = findMisfit(this.history)
     if (misfit) this.#fail(`no order explains ${JSON.stringify(misfit)}`)
-    await until(() => this.#findRecord('e'))
+    await until(() => this.#watch.findRecord('e'))
     await this.#checkEvents()
-    this.#loseIndex()
-    await until(() => this.#findRecord('e'))
+    this.#watch.loseIndex(this.#random)
+    await until(() => this.#watch.findRecord('e'))
     for (const [list, id] of [
       ['versions', 'versionId'],
       ['uploads', 'uploadId'],
@@ -101,12 +100,9 @@ export class ObjectClients {
       for (const [at, key] of textsOf(page, 'Key').entries())
         await this.#insist(`DELETE /${key}?${id}=${ids[at]}`)
     }
-    await until(() => this.#findRecord('e'))
+    await until(() => this.#watch.findRecord('e'))
     this.#simulation.schedule.skip(PENDING_MS * 1.1)
-    await until(() => this.#findRecord('^s'))
-    await until(() => this.#findLargeLog())
-    this.#loseIndex()
-    await until(() => this.#findRecord('^s'))
+    await this.#watch.requireEmpty(until, '^s', this.#random)
   }
 
   async #operate(key: string): Promise<void> {
@@ -214,34 +210,6 @@ export class ObjectClients {
     for (const [key, value] of this.#known)
       if (objects.findLast(one => one.key === key)?.eTag !== this.#etags.get(value!))
         this.#fail(`the last event of ${key} is not that of ${value}`)
-  }
-
-  /** Returns a difference between the indexes, or a record whose letter is in a class such as `^s`. */
-  async #findRecord(letters: string): Promise<string | undefined> {
-    if (this.#nodes.all.some(({ broker }) => !broker)) return 'a node has not started'
-    const nodes = this.#nodes.all.filter(({ broker }) => bucketPartitionOf(broker, BUCKET))
-    const read = ({ broker }: ClusterNode) => recordsOf(broker!, BUCKET).catch(error => [`${error}`])
-    const indexes = await Promise.all(nodes.map(read))
-    const all = [...new Set(indexes.flat())]
-    const lacked = all.find(line => indexes.some(index => !index.includes(line)))
-    if (lacked) return `only some indexes have ${lacked}`
-    const found = all.find(line => RegExp(`^[${letters}]`).test(line))
-    return found && `the bucket still has ${found}`
-  }
-
-  #findLargeLog(): string | undefined {
-    const sizes = this.#nodes.all.map(({ broker }) => bucketPartitionOf(broker, BUCKET)?.log.sizeBytes ?? 0)
-    return Math.max(...sizes) > EMPTY_BYTES_MAX
-      ? `the logs of the empty bucket have ${sizes} bytes`
-      : undefined
-  }
-
-  #loseIndex(): void {
-    const node = this.#pick(this.#nodes.all.filter(({ broker }) => bucketPartitionOf(broker, BUCKET)))
-    if (!node) return
-    this.#simulation.note(`node ${node.id} loses its index`)
-    this.#nodes.stop([node], true, 50)
-    for (const root of DIRECTORIES) node.host.loseFolder(`${root}/${BLOBS_ENGINE_FOLDER}`)
   }
 
   #pick<T>(all: readonly T[]): T {

@@ -1,20 +1,20 @@
-/** Looks into the replicas of a bucket's blob log. */
+/** Looks into the replicas of a blob log. */
 import { crc32 } from 'node:zlib'
 import type { HostedReplica } from '../../src/broker/blobs/hosted-replica.ts'
 import type { Broker } from '../../src/broker/broker.ts'
 
-/** Returns a broker's partition of a bucket, if it has one. */
-export function bucketPartitionOf(broker: Broker | undefined, bucket: string) {
-  return broker?.context.cluster.partitions.find(`__bucket.${bucket}`, 0)
+/** Returns a broker's partition of a blob log, if it has one. */
+export function blobPartitionOf(broker: Broker | undefined, topic: string) {
+  return broker?.context.cluster.partitions.find(topic, 0)
 }
 
-export async function bucketReplicaOf(broker: Broker, bucket: string): Promise<HostedReplica> {
-  return (await broker.context.machines.open(bucketPartitionOf(broker, bucket)!)) as HostedReplica
+export async function blobReplicaOf(broker: Broker, topic: string): Promise<HostedReplica> {
+  return (await broker.context.machines.open(blobPartitionOf(broker, topic)!)) as HostedReplica
 }
 
 /** Returns a line for each key in a broker's index: its letter, its rest, and a checksum of its value. */
-export async function recordsOf(broker: Broker, bucket: string): Promise<string[]> {
-  const view = (await bucketReplicaOf(broker, bucket)).replica.index.snapshot()
+export async function recordsOf(broker: Broker, topic: string): Promise<string[]> {
+  const view = (await blobReplicaOf(broker, topic)).replica.index.snapshot()
   try {
     const lines = []
     for (const { key } of await view.scan({ from: Buffer.of(0), to: Buffer.of(0xff) }, 1e6))
