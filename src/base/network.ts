@@ -36,6 +36,13 @@ export interface Connection {
    */
   pause(): void
   resume(): void
+  /** Lets TCP ask after this time without traffic whether the peer lives, instead of after a minute. */
+  keepAlive?(idleMs: number): void
+  /**
+   * Begins the handshake of TLS on an accepted connection without pending bytes. Returns the connection that
+   * takes the place of this one. It has the same events, and is not paused. A network in memory has no TLS.
+   */
+  startTls?(tls: TlsServer): Connection
   /** Closes the connection after all queued bytes have been sent. */
   end(): void
   /** Closes the connection immediately, and discards queued bytes. */

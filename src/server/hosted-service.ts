@@ -22,7 +22,7 @@ import type { SchemaRules } from '../broker/settings/topics/schema-settings.ts'
 import type { ConnectionError } from '../client/connection-error.ts'
 import type { CheckRecords } from '../cluster/partitions/batch-validator.ts'
 import { KafkaError } from '../protocol/errors.ts'
-import { registeredEndpoints } from '../services/endpoints.ts'
+import { isHttp, registeredEndpoints } from '../services/endpoints.ts'
 import type { OutageControl } from '../services/outages.ts'
 import { type Port, type PortHandlers, portOf } from '../services/port.ts'
 import { json, statusOf } from '../services/router.ts'
@@ -117,7 +117,13 @@ export class HostedService {
    */
   async listen(context: PortContext): Promise<ServiceListeners> {
     if (!this.port) return []
-    this.#open = await openPort(context, this.port, () => this.load())
+    const load = () => this.load()
+    if (this.port.endpoints.every(isHttp)) this.#open = await openPort(context, this.port, load)
+    else {
+      const { openTcpPort } = await import('./tcp-port.ts')
+      const service = { load, logBug: (error: unknown) => this.#logBug(error) }
+      this.#open = await openTcpPort({ ...context, network: this.#world.network }, this.port, service)
+    }
     const { registeredAs: name } = this.port
     if (name === undefined) return []
     return registeredEndpoints(context.config, this.#servedPort!).map(({ scheme, ...address }) => ({
@@ -243,6 +249,7 @@ export class HostedService {
     }
     return {
       http: async request => ({ onError, ...(await this.#respond(service, request).catch(responseTo)) }),
+      tcp: service.tcp,
       grpc: service.grpc,
       limits: service.limits,
       needsLogin: () => service.needsLogin?.() ?? false,

@@ -9,7 +9,7 @@ import { clientCertificatesOf } from '../broker/listener-tls.ts'
 import { isLoopback } from '../broker/settings/listeners.ts'
 import type { Config } from '../broker/settings/load.ts'
 import { isWildcard } from '../broker/settings/quorum.ts'
-import { formatEndpoint } from '../services/endpoints.ts'
+import { formatEndpoint, hasTls } from '../services/endpoints.ts'
 import type { Port } from '../services/port.ts'
 
 /**
@@ -38,7 +38,7 @@ export function findObstacle(
   if (reached.length === 0)
     return `${title} listens only on ${setting}=${endpoints.map(formatEndpoint)}: connect from the broker's machine, or let that setting listen on all addresses`
   const needsCertificate = clientCertificatesOf(config, name, 'SASL_SSL') === 'required'
-  if (needsCertificate && reached.every(({ scheme }) => scheme === 'https'))
+  if (needsCertificate && reached.every(hasTls))
     return `${title} demands a client certificate (listener.name.${name}.ssl.client.auth=required): use ${setting} with a client that has one`
   return undefined
 }

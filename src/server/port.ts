@@ -1,7 +1,7 @@
 /**
  * Opens the ports that serve HTTP and gRPC. This is the one place that binds their addresses, sets up TLS,
  * admits their connections and keeps webhooks and the pages of web sites away. It knows a port only by its
- * description.
+ * description. `tcp-port` binds the other ports in the same way.
  *
  * A port is either open on all its endpoints or on none. If a default port is in use, for example by another
  * broker, the broker starts without it. A port that the user has chosen must be free.
@@ -12,12 +12,13 @@ import { HTTP1_CONNECTIONS_MAX, type HttpHandler, type HttpServer, type ServeOpt
 import { listenOnAll } from '../base/listen-on-all.ts'
 import type { Address, Listener } from '../base/network.ts'
 import { DEFAULT_RPC_LIMITS, type RpcMethod } from '../base/rpc.ts'
+import type { TlsServer } from '../base/tls.ts'
 import type { ConnectionLimiter } from '../broker/connections/connection-limiter.ts'
 import { ListenerTls, type ListenerTlsOptions } from '../broker/listener-tls.ts'
 import { bindHosts, isLoopback } from '../broker/settings/listeners.ts'
 import { type Config, ConfigError } from '../broker/settings/load.ts'
 import { KeyStoreError } from '../security/key-store/key-store-error.ts'
-import { type Endpoint, formatEndpoint } from '../services/endpoints.ts'
+import { type Endpoint, formatEndpoint, hasTls } from '../services/endpoints.ts'
 import { type Port, type PortHandlers, WEBHOOK_HEADER } from '../services/port.ts'
 import { json } from '../services/router.ts'
 import { refuseCrossSite } from './cross-site.ts'
@@ -47,6 +48,8 @@ export interface OpenPort {
   readonly addresses: readonly Address[]
   /** The endpoints of the description that are served, with the ports that were chosen for port 0. */
   readonly endpoints: readonly Endpoint[]
+  /** Returns the memory that requests hold, on a port without HTTP. */
+  heldBytes?(): number
   /** Stops listening, and closes all connections. */
   close(): Promise<void>
 }
@@ -56,7 +59,7 @@ export interface PortTexts {
   /** The setting that asks for TLS. */
   readonly tlsSetting: string
   readonly notServed: string
-  isOpen(port: number): string
+  readonly isOpen: ((port: number) => string) | undefined
   isInUse(endpoint: Endpoint): string
   cannotListen(endpoint: Endpoint, error: unknown): string
 }
@@ -100,16 +103,27 @@ export function openPort(
   })
 }
 
-/** Listens on all endpoints of a port. Throws like `openPort`. */
-export async function bindPort(
+/** Serves HTTP on all endpoints of a port. Throws like `openPort`. */
+export function bindPort(
   context: PortContext,
-  { name, setting, endpoints }: Pick<Port, 'name' | 'setting' | 'endpoints'>,
+  port: Pick<Port, 'name' | 'setting' | 'endpoints'>,
   texts: PortTexts,
   options: ServeOptions,
 ): Promise<OpenPort> {
-  const { config, http, logger } = context
-  const isSecure = ({ scheme }: Endpoint) => scheme === 'https'
-  const tls = endpoints.some(isSecure) ? await openTls(context, name, texts.tlsSetting) : undefined
+  return bindEndpoints(context, port, texts, (address, tls) =>
+    context.http.serve(address, { ...options, handler: refuseWebhooks(options.handler), tls }),
+  )
+}
+
+/** Calls `listen` for each address of a port. Throws like `openPort`. */
+export async function bindEndpoints(
+  context: PortContext,
+  { name, setting, endpoints }: Pick<Port, 'name' | 'setting' | 'endpoints'>,
+  texts: PortTexts,
+  listen: (address: Address, tls: TlsServer | undefined) => Promise<Listener>,
+): Promise<OpenPort> {
+  const { config, logger } = context
+  const tls = endpoints.some(hasTls) ? await openTls(context, name, texts.tlsSetting) : undefined
   const listeners: Listener[] = []
   const served: Endpoint[] = []
   const close = async () => {
@@ -117,12 +131,7 @@ export async function bindPort(
     await Promise.all(listeners.map(listener => listener.close()))
   }
   for (const endpoint of endpoints) {
-    const serve = (address: Address) =>
-      http.serve(address, {
-        ...options,
-        handler: refuseWebhooks(options.handler),
-        tls: isSecure(endpoint) ? tls : undefined,
-      })
+    const serve = (address: Address) => listen(address, hasTls(endpoint) ? tls : undefined)
     try {
       listeners.push(...(await listenOnAll(bindHosts(endpoint.host), endpoint.port, serve)))
       served.push({ ...endpoint, port: listeners.at(-1)!.address.port })
@@ -135,7 +144,7 @@ export async function bindPort(
       return { addresses: [], endpoints: [], close: async () => {} }
     }
   }
-  if (config.value('authorizer.class.name') === '') {
+  if (texts.isOpen && config.value('authorizer.class.name') === '') {
     for (const { host, port } of served)
       if (!isLoopback(host)) logger.info({ event: `${name}-open`, host, port }, texts.isOpen(port))
   }
@@ -162,7 +171,7 @@ async function openTls(context: PortContext, name: string, setting: string): Pro
   }
 }
 
-function textsOf(port: Port, config: Config): PortTexts {
+export function textsOf(port: Port, config: Config): PortTexts {
   const { title, setting, clients = 'clients', protection = 'authorizer.class.name is set' } = port
   const origin = config.isChosen(setting) ? ` (${config.origin(setting)})` : ''
   const remedy = `or leave the setting empty to serve no ${clients}`

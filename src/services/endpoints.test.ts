@@ -67,3 +67,18 @@ test.each(['ftp://localhost:2379', 'localhost:2379', 'http://localhost:2379/v3',
     ).toThrow('must be a list of addresses such as http://localhost:2379')
   },
 )
+
+test.each([
+  ['volumes', 'nbd://localhost', 10_809],
+  ['volumes', 'nbds://:7', 7],
+  ['files', 'nfs://[::1]/', 2049],
+  ['volumes', 'http://localhost:10809', undefined],
+  ['files', 'nfss://localhost', undefined],
+  ['kv', 'nbd://localhost', undefined],
+])('a setting takes only its own schemes: %s at %s has the port %s', (service, url, port) => {
+  const setting = `loggerhead.${service}.listeners`
+  const read = () =>
+    portOf({ ...etcd.port, setting }, loadConfig({ table: allSettings(), overrides: { [setting]: url } }))
+  if (port) expect(read().endpoints).toMatchObject([{ port }])
+  else expect(read).toThrow('a list of addresses such as')
+})

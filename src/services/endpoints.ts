@@ -8,9 +8,12 @@ import type { Config } from '../broker/settings/load.ts'
 import { announcedAddress, areAllLocal, isWildcard, ownHost } from '../broker/settings/quorum.ts'
 import { list, type Setting } from '../broker/settings/setting.ts'
 
-/** An address of a port, with the first part of its URL: `http`, or `https` for TLS. */
+/** The port of a URL that names none, by its scheme. */
+const USUAL_PORTS = { http: 80, https: 443, nbd: 10_809, nbds: 10_809, nfs: 2049 }
+
+/** An address of a port, with the first part of its URL. */
 export interface Endpoint extends Address {
-  readonly scheme: 'http' | 'https'
+  readonly scheme: keyof typeof USUAL_PORTS
 }
 
 /** The addresses at which a port listens, and those that its settings tell clients instead. */
@@ -19,7 +22,7 @@ interface ServedPort {
   readonly advertised?: readonly Endpoint[]
 }
 
-const URL_PATTERN = /^https?:\/\/([\w.-]*|\[[0-9a-fA-F:.]+\])(:\d{1,5})?\/?$/
+const AFTER_SCHEME = /:\/\/([\w.-]*|\[[0-9a-fA-F:.]+\])(:\d{1,5})?\/?$/.source
 
 /**
  * Defines a setting with the URLs of a port. Its default must be empty or on `localhost`. Nobody outside a
@@ -32,28 +35,40 @@ export function endpoints(
     doc,
     inContainer,
     devPort,
-  }: { doc: string; inContainer?: string; devPort?: number; scheme?: 'nbd' | 'nfs' },
+    scheme = 'http',
+  }: { doc: string; inContainer?: string; devPort?: number; scheme?: 'http' | 'nbd' | 'nfs' },
 ): Setting<readonly string[]> {
-  const port = fallback ? parseEndpoint(fallback).port : (devPort ?? 2379)
-  const allowed = `a list of addresses such as http://localhost:${port} or https://:${port}, separated by commas`
+  const port = fallback
+    ? parseEndpoint(fallback).port
+    : (devPort ?? (scheme === 'http' ? 2379 : USUAL_PORTS[scheme]))
+  const secure = `${scheme}s` in USUAL_PORTS ? `${scheme}s` : scheme
+  const test = new RegExp(`^(?:${scheme}|${secure})${AFTER_SCHEME}`)
+  const allowed = `a list of addresses such as ${scheme}://localhost:${port} or ${secure}://:${port}, separated by commas`
   return {
-    ...list(fallback, { pattern: { test: URL_PATTERN, allowed }, doc }),
+    ...list(fallback, { pattern: { test, allowed }, doc }),
     ...(inContainer && { containerDefault: inContainer }),
     ...(devPort && { devDefault: { plain: `http://localhost:${port}`, inContainer: `http://:${port}` } }),
   }
 }
 
 /** Returns `https` if the port for health and metrics has TLS. Otherwise returns `http`. */
-export function httpScheme(config: Config): Endpoint['scheme'] {
+export function httpScheme(config: Config): 'http' | 'https' {
   return config.value('loggerhead.http.tls') ? 'https' : 'http'
 }
 
 /** Returns the parts of an address in the settings. */
 export function parseEndpoint(text: string): Endpoint {
-  const scheme = text.startsWith('https:') ? 'https' : 'http'
-  const usual = scheme === 'https' ? '443' : '80'
-  const [, host = '', port = usual] = /^https?:\/\/(.*?)(?::(\d+))?\/?$/.exec(text) ?? []
-  return { scheme, host: host.replace(/^\[(.*)\]$/, '$1'), port: Number(port) }
+  const [, name = 'http', host = '', port] = /^(\w+):\/\/(.*?)(?::(\d+))?\/?$/.exec(text) ?? []
+  const scheme = name as Endpoint['scheme']
+  return { scheme, host: host.replace(/^\[(.*)\]$/, '$1'), port: Number(port ?? USUAL_PORTS[scheme]) }
+}
+
+export function isHttp({ scheme }: Endpoint): boolean {
+  return scheme === 'http' || scheme === 'https'
+}
+
+export function hasTls({ scheme }: Endpoint): boolean {
+  return scheme === 'https' || scheme === 'nbds'
 }
 
 export function formatEndpoint(endpoint: Endpoint): string {

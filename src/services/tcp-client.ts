@@ -1,8 +1,9 @@
 /**
  * Defines a connection to a port whose protocol is not HTTP. The service pulls bytes, so a client that sends
- * faster than the service works is slowed down by TCP. `server/tcp-port` implements it.
+ * faster than the service works is slowed down by TCP. `server/tcp-connection` implements it.
  *
- * Invariant: after the connection has closed, every promise of it rejects with the reason of `signal`.
+ * Invariant: after the connection has closed, every promise of it rejects with the reason of `signal`. Only
+ * `read` still returns the bytes that a client has sent before it closed the connection.
  */
 import type { Principal } from '../security/authorizer.ts'
 
@@ -16,9 +17,10 @@ export interface TcpClient {
   /** Sends parts with nothing between them. Resolves when the caller may change them again. */
   send(parts: readonly Uint8Array[]): Promise<void>
   /**
-   * Waits for room in the broker's memory for requests, and returns a buffer of this size with any content.
-   * Release it, also after the connection has closed. A client that holds memory which others need, and
-   * neither sends nor reads, loses its connection.
+   * Waits for room in the port's memory for requests, and returns a buffer of this size with any content.
+   * Release it once, also after the connection has closed. A client loses its connection if others need the
+   * memory, and it does not fill such a buffer or does not read. Never keep one buffer until a second one is
+   * allocated: all connections could wait for each other.
    */
   allocate(bytes: number): Promise<{ readonly buffer: Buffer; release(): void }>
   /**

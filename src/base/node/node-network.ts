@@ -32,6 +32,8 @@ const READ_BYTES = 256 << 10
 const JOIN_BYTES_MAX = 16 << 10
 const joinBuffer = Buffer.allocUnsafeSlow(JOIN_BYTES_MAX)
 const NOTHING: readonly Uint8Array[] = []
+/** The acceptors for `startTls`. Each one has parsed its certificates. */
+const acceptors = new WeakMap<TlsServer, TlsAcceptor>()
 const STUCK_MS = 1_000
 const FAKED_TICKS =
   'process.nextTick is faked, and no socket of Node works without it; ' +
@@ -57,7 +59,7 @@ export class NodeNetwork implements Network {
       const acceptor = tls && new TlsAcceptor(tls)
       const server = createServer(options, accepted => {
         if (!acceptor) return this.#begin(accepted, accept)
-        if (!tls.acceptsPlain) return serveWithTls(accepted, acceptor, accept)
+        if (!tls.acceptsPlain) return void serveWithTls(accepted, acceptor, accept)
         onFirstByte(accepted, tls.handshakeMs, isTls => {
           if (isTls) serveWithTls(accepted, acceptor, accept)
           else this.adopt(accepted, accept)
@@ -149,9 +151,16 @@ export class NodeNetwork implements Network {
     this.#readBuffer ??= Buffer.allocUnsafeSlow(READ_BYTES)
     let events: ConnectionEvents | undefined
     const socket = readInto(accepted, this.#readBuffer, bytes => events?.data(bytes))
-    events = accept(new NodeConnection(socket))
+    const onClose = () => events!.close()
+    const connection: Connection = new NodeConnection(socket)
+    connection.startTls = tls => {
+      if (!acceptors.has(tls)) acceptors.set(tls, new TlsAcceptor(tls))
+      socket.off('drain', events!.drain).off('close', onClose)
+      return serveWithTls(socket, acceptors.get(tls)!, () => events!)
+    }
+    events = accept(connection)
     socket.on('drain', events.drain)
-    socket.on('close', () => events.close())
+    socket.on('close', onClose)
     socket.on('error', () => {}) // nothing to do: a `close` event follows
     // `accept` may have paused the connection already.
     if (!socket.isPaused()) socket.resume()
@@ -228,6 +237,10 @@ class NodeConnection implements Connection {
 
   resume(): void {
     this.#socket.resume()
+  }
+
+  keepAlive(idleMs: number): void {
+    this.#socket.setKeepAlive(true, idleMs)
   }
 
   end(): void {

@@ -33,7 +33,7 @@ export function serveWithTls(
   accepted: Socket,
   acceptor: TlsAcceptor,
   accept: (connection: Connection) => ConnectionEvents,
-): void {
+): Connection {
   const connection = new TlsConnection(accepted, () =>
     acceptor.begin(accepted, socket => connection.secured(socket, events)),
   )
@@ -41,6 +41,7 @@ export function serveWithTls(
   accepted.on('error', () => {}) // nothing to do: a `close` event follows
   accepted.once('close', () => connection.closed(events))
   connection.begin()
+  return connection
 }
 
 /**

@@ -1,0 +1,235 @@
+/**
+ * Implements `TcpClient` on a `Connection`.
+ *
+ * Hot path: bytes that arrive are copied straight into the buffer of the read that waits. The others wait in
+ * a pooled buffer. All that is sent in one turn of the event loop becomes one write.
+ *
+ * Invariants:
+ * - An idle connection holds no buffer, and is never closed.
+ * - No promise of `send` settles while the network may still read its parts.
+ * - No byte that has arrived without TLS is read after `startTls`.
+ */
+import { assert } from '../base/assert.ts'
+import type { BufferPool, BufferRef } from '../base/buffer-pool.ts'
+import type { Clock, Timer } from '../base/clock.ts'
+import { MemoryAccount, type MemoryPool } from '../base/memory-pool.ts'
+import type { Connection, ConnectionEvents } from '../base/network.ts'
+import { StallWatch } from '../base/stall-watch.ts'
+import type { TlsServer } from '../base/tls.ts'
+import type { Principal } from '../security/authorizer.ts'
+import { ProtocolViolation, type TcpClient } from '../services/tcp-client.ts'
+
+/** Number of unread bytes from which the connection pauses. Below it, a close is noticed at once. */
+const UNREAD_BYTES_MAX = 64 << 10
+const SMALL_BYTES_MAX = 64 << 10
+/** Size of the smallest buffer of a pool. */
+const COUNTED_BYTES_MIN = 4 << 10
+/** Time without traffic until TCP sends probes. Node closes the connection after ten more seconds. */
+const KEEP_ALIVE_MS = 5_000
+/** Time in which a client can read its last bytes. */
+const LINGER_MS = 5_000
+
+/** The parts that the connections of a port share. */
+export interface TcpShared {
+  readonly clock: Clock
+  readonly buffers: BufferPool
+  readonly small: MemoryPool
+  readonly large: MemoryPool
+  /** Returns the user with a certificate's subject, if a rule names one. */
+  userOf(subject: string): string | undefined
+  logFault(host: string, reason: string): void
+}
+
+export class TcpConnection implements TcpClient {
+  readonly host: string
+  readonly signal: AbortSignal
+  readonly startTls: TcpClient['startTls']
+  readonly events: ConnectionEvents
+  #connection: Connection
+  readonly #shared: TcpShared
+  readonly #closing = new AbortController()
+  readonly #small: MemoryAccount
+  readonly #large: MemoryAccount
+  /** The memory of the buffers from `allocate`. */
+  readonly #allocated = new Set<ArrayBufferLike>()
+  readonly #stall = new StallWatch()
+  /** The promises that wait for the network. */
+  readonly #waits = new Set<PromiseWithResolvers<void>>()
+  #reading: (PromiseWithResolvers<Buffer> & { readonly target: Buffer; filled: number }) | undefined
+  /** The bytes that no read has taken are those of `#unread` from `#start` to `#end`. */
+  #unread: BufferRef | undefined
+  #start = 0
+  #end = 0
+  #receivedBytes = 0
+  #isPaused = false
+  #batch: { readonly parts: Uint8Array[]; readonly sent: PromiseWithResolvers<void> } | undefined
+  #onSecured: (() => void) | undefined
+  /** Set when the handler has ended. */
+  #linger: Timer | undefined
+
+  constructor(connection: Connection, shared: TcpShared, tls: TlsServer | undefined, onClose: () => void) {
+    this.host = connection.remote.host
+    this.signal = this.#closing.signal
+    this.startTls = tls && (consent => this.#startTls(tls, consent))
+    this.#connection = connection
+    this.#shared = shared
+    this.#small = new MemoryAccount(shared.small)
+    this.#large = new MemoryAccount(shared.large)
+    connection.keepAlive?.(KEEP_ALIVE_MS)
+    this.events = {
+      secured: () => this.#onSecured?.(),
+      data: bytes => this.#receive(bytes),
+      drain() {},
+      close: () => {
+        this.#abort()
+        onClose()
+      },
+    }
+  }
+
+  read(target: Buffer): Promise<Buffer> {
+    assert(!this.#reading, 'only one read may wait')
+    const filled = this.#unread?.buffer.copy(target, 0, this.#start, this.#end) ?? 0
+    this.#skip(filled)
+    if (filled === target.length) return Promise.resolve(target)
+    if (this.signal.aborted) return Promise.reject(this.signal.reason)
+    const { promise, resolve, reject } = Promise.withResolvers<Buffer>()
+    this.#reading = { promise, resolve, reject, target, filled }
+    return promise
+  }
+
+  send(parts: readonly Uint8Array[]): Promise<void> {
+    if (!this.#batch) {
+      this.#batch = { parts: [], sent: this.#newWait() }
+      this.#shared.clock.soon(() => this.#flush())
+    }
+    for (const part of parts) this.#batch.parts.push(part)
+    return this.#batch.sent.promise
+  }
+
+  async allocate(bytes: number): ReturnType<TcpClient['allocate']> {
+    const account = bytes > SMALL_BYTES_MAX ? this.#large : this.#small
+    const counted = Math.max(bytes, COUNTED_BYTES_MIN)
+    if (!(await account.take(counted, this.signal))) throw this.signal.reason
+    const held = this.#shared.buffers.acquire(bytes)
+    const memory = held.buffer.buffer
+    this.#allocated.add(memory)
+    const release = () => {
+      held.release()
+      this.#allocated.delete(memory)
+      account.add(-counted)
+    }
+    return { buffer: held.buffer.subarray(0, bytes), release }
+  }
+
+  close(): void {
+    this.#connection.destroy()
+    this.#abort()
+    this.#skip(this.#end - this.#start)
+  }
+
+  /** Closes the connection after the bytes that were sent. */
+  end(): void {
+    this.#skip(this.#end - this.#start)
+    if (this.signal.aborted) return
+    this.#flush()
+    this.#linger = this.#shared.clock.after(LINGER_MS, () => this.close(), 'tcp-linger')
+    this.#connection.end()
+  }
+
+  /** Closes the connection if memory that others need waits for its client. Call it every `STALL_CHECK_MS`. */
+  checkProgress(): void {
+    const { pendingBytes, sendProgress } = this.#connection
+    // A read into other memory waits for the next request, which a client need not send.
+    const isFilling = this.#reading !== undefined && this.#allocated.has(this.#reading.target.buffer)
+    this.#stall.check(isFilling || pendingBytes > 0, this.#receivedBytes + sendProgress)
+    if (!this.#stall.isStalled || !(this.#small.isInTheWay || this.#large.isInTheWay)) return
+    this.#shared.logFault(this.host, 'the client holds memory that others need, and makes no progress')
+    this.close()
+  }
+
+  #receive(bytes: Buffer): void {
+    if (this.#linger || this.signal.aborted) return
+    this.#receivedBytes += bytes.length
+    const reading = this.#reading
+    const taken = reading ? bytes.copy(reading.target, reading.filled) : 0
+    if (reading) reading.filled += taken
+    if (reading && reading.filled === reading.target.length) {
+      this.#reading = undefined
+      reading.resolve(reading.target)
+    }
+    if (taken < bytes.length) this.#keep(bytes, taken)
+  }
+
+  #keep(bytes: Buffer, from: number): void {
+    const old = this.#unread
+    const count = bytes.length - from
+    if (this.#end + count > (old?.buffer.length ?? 0)) {
+      this.#unread = this.#shared.buffers.acquire(this.#end - this.#start + count)
+      this.#end = old?.buffer.copy(this.#unread.buffer, 0, this.#start, this.#end) ?? 0
+      this.#start = 0
+      old?.release()
+    }
+    this.#end += bytes.copy(this.#unread!.buffer, this.#end, from)
+    if (this.#end - this.#start < UNREAD_BYTES_MAX) return
+    this.#isPaused = true
+    this.#connection.pause()
+  }
+
+  /** Forgets unread bytes. The connection resumes when none is left, so the next ones need no second copy. */
+  #skip(count: number): void {
+    this.#start += count
+    if (this.#start < this.#end) return
+    this.#unread?.release()
+    this.#unread = undefined
+    this.#start = this.#end = 0
+    if (this.#isPaused && !this.signal.aborted) this.#connection.resume()
+    this.#isPaused = false
+  }
+
+  #flush(): void {
+    const batch = this.#batch
+    this.#batch = undefined
+    if (!batch || this.#linger || this.signal.aborted) return
+    this.#connection.send(batch.parts, () => {
+      this.#waits.delete(batch.sent)
+      batch.sent.resolve()
+    })
+  }
+
+  /** Returns a promise that rejects when the connection closes. */
+  #newWait(): PromiseWithResolvers<void> {
+    const wait = Promise.withResolvers<void>()
+    wait.promise.catch(() => {}) // a caller need not wait for what it has sent
+    if (this.signal.aborted) wait.reject(this.signal.reason)
+    else this.#waits.add(wait)
+    return wait
+  }
+
+  async #startTls(tls: TlsServer, consent: Uint8Array): Promise<Principal | undefined> {
+    // The handshake begins as soon as the client has the consent, and must not be read here.
+    this.#connection.pause()
+    if (!this.#unread) await this.send([consent])
+    if (this.#unread) throw new ProtocolViolation('the client has sent more before the handshake of TLS')
+    this.signal.throwIfAborted()
+    const secured = this.#newWait()
+    this.#onSecured = secured.resolve
+    this.#connection = this.#connection.startTls!(tls)
+    await secured.promise
+    const subject = this.#connection.certificateSubject
+    if (subject === undefined) return undefined
+    const user = this.#shared.userOf(subject)
+    if (user === undefined)
+      throw new ProtocolViolation(`ssl.principal.mapping.rules has no rule for ${subject}`)
+    return { user, host: this.host }
+  }
+
+  #abort(): void {
+    if (this.signal.aborted) return
+    this.#linger?.cancel()
+    this.#closing.abort(new Error('the connection has closed'))
+    for (const wait of this.#waits) wait.reject(this.signal.reason)
+    this.#reading?.reject(this.signal.reason)
+    this.#reading = undefined
+  }
+}

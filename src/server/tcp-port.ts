@@ -1,0 +1,106 @@
+/**
+ * Opens the port of a service whose protocol is not HTTP, and passes each client to the service.
+ *
+ * Invariants:
+ * - An error of a handler closes its own connection, and nothing else.
+ * - The port has its own memory for requests. So calls that wait for a leader never pause Kafka's clients.
+ * - A quarter of that memory is for small requests. So large ones that never end do not hold them up.
+ */
+import { BufferPool } from '../base/buffer-pool.ts'
+import { MemoryPool } from '../base/memory-pool.ts'
+import type { ConnectionEvents, Network } from '../base/network.ts'
+import { STALL_CHECK_MS } from '../base/stall-watch.ts'
+import { KafkaError } from '../protocol/errors.ts'
+import { PrincipalRules } from '../security/principal-rules.ts'
+import type { Port, PortHandlers } from '../services/port.ts'
+import { ProtocolViolation } from '../services/tcp-client.ts'
+import { bindEndpoints, type OpenPort, type PortContext, textsOf } from './port.ts'
+import { TcpConnection, type TcpShared } from './tcp-connection.ts'
+
+const REFUSED: ConnectionEvents = { data() {}, drain() {}, close() {} }
+
+/** The parts of a service that its port uses. */
+interface TcpService {
+  load(): Promise<PortHandlers>
+  logBug(error: unknown): void
+}
+
+/** Opens a port. Throws like `openPort`. */
+export async function openTcpPort(
+  context: PortContext & { readonly network: Pick<Network, 'listen'> },
+  port: Port,
+  service: TcpService,
+): Promise<OpenPort> {
+  const { config, clock, network, limiter, logger } = context
+  const shared = sharedOf(context, port)
+  const admit = limiter.admitTo(port.name)
+  const clients = new Set<TcpConnection>()
+  // Each export has its own list of addresses, so the port is not open to every client.
+  const texts = { ...textsOf(port, config), isOpen: undefined }
+  const bound = await bindEndpoints(context, port, texts, (address, tls) =>
+    network.listen(
+      address,
+      connection => {
+        const leave = admit(connection)
+        if (!leave) {
+          connection.destroy()
+          return REFUSED
+        }
+        const client = new TcpConnection(connection, shared, tls, () => {
+          clients.delete(client)
+          leave()
+        })
+        clients.add(client)
+        void serve(client, service, shared)
+        return client.events
+      },
+      error =>
+        logger.limited('accept', { event: 'accept-failed' }, `cannot accept a connection: ${error.message}`),
+    ),
+  )
+  const check = () => {
+    for (const client of clients) client.checkProgress()
+    shared.buffers.trim(clock.mono())
+    timer = clock.after(STALL_CHECK_MS, check, 'tcp-port')
+  }
+  let timer = clock.after(STALL_CHECK_MS, check, 'tcp-port')
+  return {
+    ...bound,
+    heldBytes: () => shared.small.usedBytes + shared.large.usedBytes,
+    async close() {
+      timer.cancel()
+      await bound.close()
+      for (const client of clients) client.close()
+    },
+  }
+}
+
+function sharedOf({ config, clock, logger }: PortContext, { name, title }: Port): TcpShared {
+  const bytes = config.value('loggerhead.request.memory.bytes')
+  const rules = PrincipalRules.parse(config.valueFor(name, 'ssl.principal.mapping.rules'))
+  // A pool has a third of its common memory as a reserve.
+  const pool = (share: number) => new MemoryPool(clock, 0.75 * share * bytes)
+  return {
+    clock,
+    buffers: new BufferPool(bytes),
+    small: pool(1 / 4),
+    large: pool(3 / 4),
+    userOf: subject => rules?.nameOf(subject),
+    logFault(client, reason) {
+      const fields = { event: 'client-dropped', listener: name, client, reason }
+      logger.limited(`${name} ${client}`, fields, `${title} closes a connection: ${reason}`)
+    },
+  }
+}
+
+async function serve(client: TcpConnection, service: TcpService, shared: TcpShared): Promise<void> {
+  const { signal } = client
+  try {
+    await (await service.load()).tcp?.(client)
+  } catch (error) {
+    const isDueToClose = signal.aborted && (error === signal.reason || error instanceof KafkaError)
+    if (error instanceof ProtocolViolation) shared.logFault(client.host, error.message)
+    else if (!isDueToClose) service.logBug(error)
+  }
+  client.end()
+}
