@@ -1,0 +1,222 @@
+/**
+ * Describes values in XDR (RFC 4506). One description encodes, decodes, and has the value's type.
+ *
+ * Invariants:
+ * - A length is checked against its bound and against the input before anything is allocated.
+ * - Hot path: large opaque data is never copied. It is a part of the input, or a part of the output.
+ */
+
+export interface Xdr<Value> {
+  read(reader: Reader): Value
+  write(writer: Writer, value: Value): void
+}
+
+export type ValueOf<Type> = Type extends Xdr<infer Value> ? Value : never
+type Fields = Readonly<Record<string, Xdr<unknown>>>
+
+/** The input is not what its description says. */
+export class XdrError extends Error {
+  override name = 'XdrError'
+}
+
+const CHUNK_BYTES = 2_048
+
+/** Returns the size of opaque data with its padding. */
+export const padded = (bytes: number) => (bytes + 3) & ~3
+
+export class Reader {
+  readonly bytes: Buffer
+  position = 0
+
+  constructor(bytes: Buffer) {
+    this.bytes = bytes
+  }
+
+  word(max = 0xffff_ffff): number {
+    const value = this.bytes.readUInt32BE(this.#advance(4))
+    if (value > max) throw new XdrError(`${value} is above ${max}`)
+    return value
+  }
+
+  take(length: number): Buffer {
+    const start = this.#advance(padded(length))
+    return this.bytes.subarray(start, start + length)
+  }
+
+  /** Reads a value after which the input must end. */
+  last<Value>(type: Xdr<Value>): Value {
+    const value = type.read(this)
+    if (this.position < this.bytes.length) throw new XdrError('bytes follow the last value')
+    return value
+  }
+
+  #advance(length: number): number {
+    if (length > this.bytes.length - this.position) throw new XdrError('the input ends too early')
+    this.position += length
+    return this.position - length
+  }
+}
+
+export class Writer {
+  readonly #parts: Buffer[] = []
+  #chunk = Buffer.allocUnsafe(CHUNK_BYTES / 8)
+  #used = 0
+
+  word(value: number): void {
+    if (this.#used + 4 > this.#chunk.length) this.#nextChunk(CHUNK_BYTES)
+    this.#used = this.#chunk.writeUInt32BE(value, this.#used)
+  }
+
+  put(bytes: Buffer): void {
+    const padding = padded(bytes.length) - bytes.length
+    if (this.#used + bytes.length + padding <= this.#chunk.length) {
+      this.#used += bytes.copy(this.#chunk, this.#used)
+    } else {
+      this.#nextChunk(CHUNK_BYTES)
+      this.#parts.push(bytes)
+    }
+    for (let left = padding; left > 0; left--) this.#chunk[this.#used++] = 0
+  }
+
+  finish(): Buffer[] {
+    return this.#used > 0 ? [...this.#parts, this.#chunk.subarray(0, this.#used)] : this.#parts
+  }
+
+  #nextChunk(bytes: number): void {
+    this.#parts.push(this.#chunk.subarray(0, this.#used))
+    this.#chunk = Buffer.allocUnsafe(bytes)
+    this.#used = 0
+  }
+}
+
+export const uint32: Xdr<number> = {
+  read: reader => reader.word(),
+  write: (writer, value) => writer.word(value),
+}
+
+/** A value that does not fit a number becomes 2^53 − 1. That is above every size, offset and cookie. */
+export const uint64: Xdr<number> = {
+  read: reader => Math.min(Number.MAX_SAFE_INTEGER, reader.word() * 2 ** 32 + reader.word()),
+  write(writer, value) {
+    writer.word(Math.floor(value / 2 ** 32))
+    writer.word(value >>> 0)
+  },
+}
+
+export const bool: Xdr<boolean> = {
+  read: reader => reader.word(1) === 1,
+  write: (writer, value) => writer.word(value ? 1 : 0),
+}
+
+export function fixed(length: number): Xdr<Buffer> {
+  return { read: reader => reader.take(length), write: (writer, value) => writer.put(value) }
+}
+
+export function opaque(max: number): Xdr<Buffer> {
+  return {
+    read: reader => reader.take(reader.word(max)),
+    write(writer, value) {
+      writer.word(value.length)
+      writer.put(value)
+    },
+  }
+}
+
+/** Describes bytes as a text in Latin-1, which keeps them whatever their encoding is. */
+export function string(max: number): Xdr<string> {
+  const bytes = opaque(max)
+  return {
+    read: reader => bytes.read(reader).toString('latin1'),
+    write: (writer, value) => bytes.write(writer, Buffer.from(value, 'latin1')),
+  }
+}
+
+/** Describes names that have consecutive numbers. */
+export function enumeration<const Name extends string>(names: readonly Name[], first = 0): Xdr<Name> {
+  return {
+    read(reader) {
+      const name = names[reader.word() - first]
+      if (name === undefined) throw new XdrError(`the value is none of ${names}`)
+      return name
+    },
+    write: (writer, name) => writer.word(first + names.indexOf(name)),
+  }
+}
+
+export function optional<Value>(type: Xdr<Value>): Xdr<Value | undefined> {
+  return {
+    read: reader => (bool.read(reader) ? type.read(reader) : undefined),
+    write(writer, value) {
+      bool.write(writer, value !== undefined)
+      if (value !== undefined) type.write(writer, value)
+    },
+  }
+}
+
+export function array<Value>(type: Xdr<Value>, max: number): Xdr<readonly Value[]> {
+  return {
+    read: reader => Array.from({ length: reader.word(max) }, () => type.read(reader)),
+    write(writer, values) {
+      writer.word(values.length)
+      for (const value of values) type.write(writer, value)
+    },
+  }
+}
+
+/** Describes a linked list. Only answers have one, and the size of the input bounds it. */
+export function list<Value>(type: Xdr<Value>): Xdr<readonly Value[]> {
+  const link = optional(type)
+  return {
+    read(reader) {
+      const values: Value[] = []
+      while (bool.read(reader)) values.push(type.read(reader))
+      return values
+    },
+    write(writer, values) {
+      for (const value of [...values, undefined]) link.write(writer, value)
+    },
+  }
+}
+
+/** A field whose value may be undefined may be missing. */
+type Struct<Values> = {
+  [Key in keyof Values as undefined extends Values[Key] ? never : Key]: Values[Key]
+} & {
+  [Key in keyof Values as undefined extends Values[Key] ? Key : never]?: Values[Key]
+}
+
+export function struct<Types extends Fields>(
+  types: Types,
+): Xdr<Struct<{ [Key in keyof Types]: ValueOf<Types[Key]> }>> {
+  const fields = Object.entries(types)
+  return {
+    read(reader) {
+      const value: Record<string, unknown> = {}
+      for (const [key, type] of fields) value[key] = type.read(reader)
+      return value as never
+    },
+    write(writer, value) {
+      for (const [key, type] of fields) type.write(writer, (value as Record<string, unknown>)[key])
+    },
+  }
+}
+
+export const nothing = struct({})
+
+/** Describes structs of which `kind` selects one. Their numbers are consecutive. */
+export function union<Arms extends Readonly<Record<string, Xdr<object>>>>(
+  arms: Arms,
+  first = 0,
+): Xdr<{ [Kind in keyof Arms]: { kind: Kind } & ValueOf<Arms[Kind]> }[keyof Arms]> {
+  const kinds = enumeration(Object.keys(arms), first)
+  return {
+    read(reader) {
+      const kind = kinds.read(reader)
+      return { kind, ...arms[kind]!.read(reader) } as never
+    },
+    write(writer, value) {
+      kinds.write(writer, value.kind as string)
+      arms[value.kind]!.write(writer, value)
+    },
+  }
+}
