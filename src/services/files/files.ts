@@ -1,7 +1,13 @@
 /** Connects the parts of the file server. */
 import type { Service, ServiceHost } from '../service.ts'
 import type { settings } from './settings.ts'
+import { type FileSystemMachine, fileSystemMachine } from './state/machine.ts'
+import { keepUp } from './upkeep.ts'
 
-export async function open(_host: ServiceHost<typeof settings>): Promise<Service> {
-  return {}
+export const blobMachine = fileSystemMachine
+
+export async function open(host: ServiceHost<typeof settings>): Promise<Service<FileSystemMachine>> {
+  return {
+    leadBlobLog: leadership => keepUp(leadership, host.clock),
+  }
 }

@@ -1,0 +1,137 @@
+/**
+ * Reads, writes and frees the bytes of files. They are in the blocks of a blob, whose id is never used again.
+ *
+ * Invariants:
+ * - A blob has bytes after the end of its file only while it has a sweep. The file does not grow until then.
+ * - No command visits more than some hundred blocks, whatever the size of the file.
+ */
+import type { Transaction, View } from '../../../blob-log/blob-log.ts'
+import { putJson, rangeOf, readJson } from '../../../blob-log/records.ts'
+import { type Call, Inodes, modify, requireSpace } from './inodes.ts'
+import { BLOCK_BYTES, FILE_BYTES_MAX, fail, TRANSFER_BYTES_MAX } from './model.ts'
+import { dropPrivileges, READ, requireOpen, WRITE } from './permissions.ts'
+import { attributesOf, type Inode, keyOf, NUMBER_MAX, numberOf, usedBytesOf } from './records.ts'
+
+/** A call frees this many blocks by their numbers. More need a scan, which could wait for the index. */
+const DIRECT_BLOCKS_MAX = 64
+const SWEEP_BLOCKS = 512
+
+/** The blocks of a blob from `next` on must go. */
+type Sweep = Record<'inode' | 'next', number>
+
+export async function read(call: Call<View>, input: Record<'inode' | 'offset' | 'length', number>) {
+  const { offset } = input
+  const file = await call.inodes.require(input.inode)
+  requireOpen(call.user, file, READ)
+  const data = Buffer.allocUnsafe(Math.max(0, Math.min(input.length, TRANSFER_BYTES_MAX, file.size - offset)))
+  const blocks = blocksOf(offset, data.length)
+  data.fill(0)
+  await call.view.getEach(
+    blocks.map(block => keyOf('d', file.reference, block)),
+    (bytes, index) => {
+      const at = blocks[index]! * BLOCK_BYTES - offset
+      if (-at < bytes.length) bytes.copy(data, Math.max(0, at), Math.max(0, -at))
+    },
+  )
+  return { attributes: attributesOf(file), isEnd: offset + data.length >= file.size, data }
+}
+
+/** Writes all of `data`, or nothing. */
+export async function write(
+  call: Call,
+  input: { inode: number; offset: number; data: Buffer },
+): Promise<void> {
+  const { view } = call
+  const { offset, data } = input
+  const file = await call.inodes.require(input.inode)
+  requireOpen(call.user, file, WRITE)
+  if (data.length > TRANSFER_BYTES_MAX) fail('INVAL')
+  if (data.length === 0) return
+  await prepareSize(call, file, offset + data.length)
+  const usedBytes = usedBytesOf(file)
+  for (const block of blocksOf(offset, data.length)) {
+    const key = keyOf('d', file.reference, block)
+    const at = block * BLOCK_BYTES - offset
+    const oldBytes = Math.min(BLOCK_BYTES, file.size - block * BLOCK_BYTES)
+    const exists = oldBytes > 0 && (await view.has(key))
+    let bytes = data.subarray(Math.max(0, at), at + BLOCK_BYTES)
+    if (at < 0 || (exists && bytes.length < oldBytes)) {
+      const old = exists ? (await view.get(key))! : Buffer.alloc(0)
+      const merged = Buffer.concat([old], Math.max(old.length, Math.max(0, -at) + bytes.length))
+      bytes.copy(merged, Math.max(0, -at))
+      bytes = merged
+    }
+    view.put(key, bytes)
+    if (!exists) file.count++
+  }
+  file.size = Math.max(file.size, offset + data.length)
+  await requireSpace(call, usedBytesOf(file) - usedBytes)
+  file.detail = undefined
+  if (call.user.uid !== 0) dropPrivileges(file)
+  modify(call, file)
+}
+
+/** Sets the size of a file. It must be the first change of its call. */
+export async function resize(call: Call, file: Inode, size: number): Promise<void> {
+  const { view } = call
+  await prepareSize(call, file, size)
+  if (size < file.size) {
+    await freeBlocks(view, file, Math.ceil(size / BLOCK_BYTES))
+    const [key, keptBytes] = [keyOf('d', file.reference, Math.floor(size / BLOCK_BYTES)), size % BLOCK_BYTES]
+    const last = keptBytes > 0 ? await view.get(key) : undefined
+    if (last && last.length > keptBytes) view.put(key, last.subarray(0, keptBytes))
+    // With another blob, the file need not wait for the sweep.
+    if (size === 0) Object.assign(file, { reference: view.offset, count: 0 })
+  }
+  file.size = size
+}
+
+/** Deletes the blocks of a file from `first` on, or leaves that to a sweep. */
+export async function freeBlocks(transaction: Transaction, file: Inode, first: number): Promise<void> {
+  const end = Math.ceil(file.size / BLOCK_BYTES)
+  if (file.count > 0 && end - first > DIRECT_BLOCKS_MAX)
+    return putJson(transaction, keyOf('g', file.reference), { inode: file.number, next: first })
+  for (let block = first; block < end && file.count > 0; block++) {
+    const key = keyOf('d', file.reference, block)
+    if (!(await transaction.has(key))) continue
+    transaction.delete(key)
+    file.count--
+  }
+}
+
+/** Takes one bounded step of some sweep, if there is one. */
+export async function sweep(transaction: Transaction, _: object): Promise<{ isDone: boolean }> {
+  const [first] = await transaction.scan(rangeOf('g'), 1)
+  if (!first) return { isDone: true }
+  const inodes = new Inodes(transaction)
+  await sweepBlob(transaction, inodes, numberOf(first.key))
+  await inodes.save(transaction)
+  return { isDone: false }
+}
+
+/** Takes one step in the sweep of a blob. Returns whether the blob has no sweep any more. */
+async function sweepBlob(transaction: Transaction, inodes: Inodes, blob: number): Promise<boolean> {
+  const key = keyOf('g', blob)
+  const progress = await readJson<Sweep>(transaction, key)
+  if (!progress) return true
+  const range = { from: keyOf('d', blob, progress.next), to: keyOf('d', blob, NUMBER_MAX) }
+  const blocks = await transaction.scan(range, SWEEP_BLOCKS)
+  for (const block of blocks) transaction.delete(block.key)
+  const file = await inodes.find(progress.inode)
+  if (file?.reference === blob) file.count -= blocks.length
+  if (blocks.length < SWEEP_BLOCKS) transaction.delete(key)
+  else putJson(transaction, key, { ...progress, next: numberOf(blocks.at(-1)!.key) + 1 })
+  return blocks.length < SWEEP_BLOCKS
+}
+
+/** Fails unless a file may reach a size. The call helps with the file's sweep, so it waits for no other one. */
+async function prepareSize({ view, inodes }: Call, file: Inode, size: number): Promise<void> {
+  if (size > FILE_BYTES_MAX) fail('FBIG')
+  if (size > file.size && !(await sweepBlob(view, inodes, file.reference))) fail('SWEEPING')
+}
+
+function blocksOf(offset: number, length: number): number[] {
+  const first = Math.floor(offset / BLOCK_BYTES)
+  const count = length > 0 ? Math.ceil((offset + length) / BLOCK_BYTES) - first : 0
+  return Array.from({ length: count }, (_, index) => first + index)
+}

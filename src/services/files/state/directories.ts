@@ -1,0 +1,106 @@
+/**
+ * Finds, lists, adds and deletes the entries of directories.
+ *
+ * Invariants:
+ * - An entry has two records, and its directory counts it. So only a listing needs a scan.
+ * - A name keeps its cookie for as long as it exists. So a listing has it once, whatever else changes.
+ */
+import type { View } from '../../../blob-log/blob-log.ts'
+import { parseJson, putJson, readJson } from '../../../blob-log/records.ts'
+import { type Call, DOT_COOKIES, modify } from './inodes.ts'
+import { type DirectoryEntry, fail, NAME_BYTES_MAX, type Place } from './model.ts'
+import { EXECUTE, isDirectory, may, READ, requireRights } from './permissions.ts'
+import { attributesOf, type Inode, keyOf, NUMBER_MAX, numberOf } from './records.ts'
+
+const PAGE_ENTRIES_MAX = 512
+
+/** A name in a directory, with its inode and its cookie if it exists. */
+export interface Slot {
+  readonly directory: Inode
+  readonly name: string
+  readonly inode?: Inode | undefined
+  readonly cookie?: number | undefined
+}
+
+export function isDots(name: string): boolean {
+  return name === '.' || name === '..'
+}
+
+export async function findSlot(call: Call<View>, place: Place): Promise<Slot> {
+  const { name } = place
+  const directory = await requireDirectory(call, place.directory, EXECUTE)
+  if (name.length > NAME_BYTES_MAX) fail('NAMETOOLONG')
+  // Section 3.2 of RFC 1813 asks for this status.
+  if (name === '' || name.includes('/') || name.includes('\0')) fail('ACCES')
+  const [number, cookie] = isDots(name)
+    ? [name === '.' ? directory.number : directory.reference]
+    : ((await readJson<number[]>(call.view, nameKey(directory, name))) ?? [])
+  return {
+    directory,
+    name,
+    cookie,
+    inode: number === undefined ? undefined : await call.inodes.require(number),
+  }
+}
+
+export async function lookup(call: Call<View>, place: Place) {
+  const { directory, inode = fail('NOENT') } = await findSlot(call, place)
+  return { attributes: attributesOf(inode), directory: attributesOf(directory) }
+}
+
+/** Returns up to `limit` entries after the one with a cookie. A listing begins with the cookie 0. */
+export async function list(
+  call: Call<View>,
+  input: Record<'directory' | 'cookie' | 'limit', number> & { withAttributes?: boolean },
+) {
+  const directory = await requireDirectory(call, input.directory, READ)
+  const { number, reference } = directory
+  if (input.cookie > directory.cookie) fail('BAD_COOKIE')
+  const limit = Math.min(input.limit, PAGE_ENTRIES_MAX)
+  const found: DirectoryEntry[] = [
+    { name: '.', inode: number, cookie: 1 },
+    { name: '..', inode: reference, cookie: DOT_COOKIES },
+  ].slice(input.cookie)
+  const range = { from: keyOf('l', number, input.cookie + 1), to: keyOf('l', number, NUMBER_MAX) }
+  for (const { key, value } of directory.count > 0 ? await call.view.scan(range, limit + 1) : []) {
+    const [inode, name] = parseJson<[number, string]>(value)
+    found.push({ name, inode, cookie: numberOf(key) })
+  }
+  const entries = found.slice(0, limit)
+  if (input.withAttributes && may(call.user, directory, EXECUTE))
+    for (const [index, entry] of entries.entries())
+      entries[index] = { ...entry, attributes: attributesOf(await call.inodes.require(entry.inode)) }
+  return { attributes: attributesOf(directory), entries, isEnd: found.length <= limit }
+}
+
+/** Enters an inode under a name that is free. A slot without a cookie gets the next one. */
+export function addEntry(call: Call, slot: Slot, inode: Inode): void {
+  const { directory, name, cookie = ++directory.cookie } = slot
+  putJson(call.view, nameKey(directory, name), [inode.number, cookie])
+  putJson(call.view, keyOf('l', directory.number, cookie), [inode.number, name])
+  directory.count++
+  if (isDirectory(inode)) {
+    directory.links++
+    inode.reference = directory.number
+  }
+  modify(call, directory)
+}
+
+export function deleteEntry(call: Call, { directory, name, inode, cookie }: Slot): void {
+  call.view.delete(nameKey(directory, name))
+  call.view.delete(keyOf('l', directory.number, cookie!))
+  directory.count--
+  if (isDirectory(inode!)) directory.links--
+  modify(call, directory)
+}
+
+async function requireDirectory({ inodes, user }: Call<View>, number: number, right: number): Promise<Inode> {
+  const directory = await inodes.require(number)
+  if (!isDirectory(directory)) fail('NOTDIR')
+  requireRights(user, directory, right)
+  return directory
+}
+
+function nameKey(directory: Inode, name: string): Buffer {
+  return Buffer.concat([keyOf('n', directory.number), Buffer.from(name, 'latin1')])
+}

@@ -1,0 +1,141 @@
+/**
+ * Creates, links, renames and removes files of all types.
+ *
+ * Invariants:
+ * - The directories are a tree. Every other inode has as many links as names, and goes with the last one.
+ * - An inode's number is the offset of the batch that has created it. So none is used twice.
+ */
+import { setAttributes, setTimes } from './attributes.ts'
+import { freeBlocks, resize } from './data.ts'
+import { addEntry, deleteEntry, findSlot, isDots, type Slot } from './directories.ts'
+import { type Call, requireSpace, touch } from './inodes.ts'
+import {
+  type Device,
+  FileType,
+  fail,
+  LINKS_MAX,
+  type NewAttributes,
+  type Place,
+  ROOT,
+  TARGET_BYTES_MAX,
+} from './model.ts'
+import { allowedMode, isDirectory, requireRemovable, requireRights, SET_GID, WRITE } from './permissions.ts'
+import type { Inode } from './records.ts'
+
+/** A directory cannot move to a place with more ancestors, because the search for a cycle visits them all. */
+const DEPTH_MAX = 1_000
+
+/** The input of CREATE, MKDIR, SYMLINK and MKNOD. */
+export interface Creation extends Place {
+  readonly type: FileType
+  readonly attributes?: NewAttributes | undefined
+  /** Whether a file that exists is taken, as for UNCHECKED. Of the attributes, it gets only the size. */
+  readonly isUnchecked?: boolean | undefined
+  /** The verifier of EXCLUSIVE. A file that was created with it is taken, until it is changed. */
+  readonly verifier?: string | undefined
+  readonly target?: string | undefined
+  readonly device?: Device | undefined
+}
+
+/** Returns the number of the inode. */
+export async function create(call: Call, creation: Creation): Promise<number> {
+  const { type, attributes = {}, verifier, target = '' } = creation
+  const slot = await findSlot(call, creation)
+  if (slot.inode) {
+    const { number, detail } = slot.inode
+    const isTaken = creation.isUnchecked || (verifier !== undefined && detail === verifier)
+    if (!isTaken || slot.inode.type !== FileType.FILE) fail('EXIST')
+    await setAttributes(call, { inode: number, attributes: { size: attributes.size } })
+    return number
+  }
+  requireRights(call.user, slot.directory, WRITE)
+  const isDevice = type === FileType.BLOCK || type === FileType.CHARACTER
+  if (isDevice && call.user.uid !== 0) fail('PERM')
+  if (target.length > TARGET_BYTES_MAX) fail('NAMETOOLONG')
+  if (type === FileType.SYMLINK && (target === '' || target.includes('\0'))) fail('INVAL')
+  await requireSpace(call, 1)
+  const inode = addInode(call, slot.directory, type, attributes)
+  if (type === FileType.SYMLINK) Object.assign(inode, { mode: 0o777, size: target.length, detail: target })
+  if (isDevice) inode.detail = creation.device ?? [0, 0]
+  if (type === FileType.FILE) {
+    await resize(call, inode, attributes.size ?? 0)
+    inode.detail = verifier
+  }
+  setTimes(inode, attributes)
+  addEntry(call, slot, inode)
+  return inode.number
+}
+
+export async function link(call: Call, input: Place & { inode: number }): Promise<void> {
+  const inode = await call.inodes.require(input.inode)
+  const slot = await findSlot(call, input)
+  if (slot.inode) fail('EXIST')
+  requireRights(call.user, slot.directory, WRITE)
+  if (isDirectory(inode)) fail('PERM')
+  if (inode.links >= LINKS_MAX) fail('MLINK')
+  await requireSpace(call, 1)
+  inode.links++
+  touch(call, inode)
+  addEntry(call, slot, inode)
+}
+
+/** Serves REMOVE, and RMDIR if `isDirectory` is set. */
+export async function remove(call: Call, input: Place & { isDirectory?: boolean }): Promise<void> {
+  const slot = await findSlot(call, input)
+  if (isDots(slot.name)) fail(!input.isDirectory ? 'ISDIR' : slot.name === '.' ? 'INVAL' : 'NOTEMPTY')
+  await unlink(call, slot, input.isDirectory ?? false)
+}
+
+export async function rename(
+  call: Call,
+  input: Place & { toDirectory: number; toName: string },
+): Promise<void> {
+  const from = await findSlot(call, input)
+  const to = await findSlot(call, { directory: input.toDirectory, name: input.toName })
+  if (isDots(from.name) || isDots(to.name)) fail('INVAL')
+  const { inode = fail('NOENT') } = from
+  if (inode === to.inode) return
+  const isMoved = from.directory !== to.directory
+  if (isMoved && isDirectory(inode)) await requireOutside(call, to.directory, inode)
+  requireRemovable(call.user, from.directory, inode)
+  requireRights(call.user, to.directory, WRITE)
+  // Its entry ".." changes.
+  if (isMoved && isDirectory(inode)) requireRights(call.user, inode, WRITE)
+  if (to.inode) await unlink(call, to, isDirectory(inode))
+  deleteEntry(call, from)
+  // With a new cookie, a program that renames each entry of a listing would never reach the end.
+  addEntry(call, { ...to, cookie: to.cookie ?? (isMoved ? undefined : from.cookie) }, inode)
+  touch(call, inode)
+}
+
+function addInode({ inodes, user, view }: Call, parent: Inode, type: FileType, wanted: NewAttributes): Inode {
+  const inherited = parent.mode & SET_GID
+  // Some clients always send an owner. Like Linux, we ignore that unless it comes from root.
+  const { uid = user.uid, gid = inherited ? parent.gid : user.gid } = user.uid === 0 ? wanted : {}
+  const mode =
+    type === FileType.DIRECTORY
+      ? allowedMode(user, { gid }, wanted.mode ?? 0o700) | inherited
+      : allowedMode(user, { gid }, wanted.mode ?? 0o600)
+  return inodes.add({ number: view.offset, type, mode, uid, gid, reference: view.offset }, view.nowMs)
+}
+
+/** Deletes a name, and with the last one its inode. */
+async function unlink(call: Call, slot: Slot, mustBeDirectory: boolean): Promise<void> {
+  const { inode = fail('NOENT') } = slot
+  requireRemovable(call.user, slot.directory, inode)
+  if (isDirectory(inode) !== mustBeDirectory) fail(mustBeDirectory ? 'NOTDIR' : 'ISDIR')
+  if (mustBeDirectory && inode.count > 0) fail('NOTEMPTY')
+  deleteEntry(call, slot)
+  inode.links = mustBeDirectory ? 0 : inode.links - 1
+  touch(call, inode)
+  if (inode.links === 0 && inode.type === FileType.FILE) await freeBlocks(call.view, inode, 0)
+}
+
+/** Fails if a directory is `moved`, or below it. */
+async function requireOutside({ inodes }: Call, directory: Inode, moved: Inode): Promise<void> {
+  for (let at = directory, depth = 0; at.number !== ROOT && at.number !== moved.reference; depth++) {
+    if (at === moved) fail('INVAL')
+    if (depth === DEPTH_MAX) fail('NAMETOOLONG')
+    at = await inodes.require(at.reference)
+  }
+}
