@@ -2,6 +2,7 @@
 import { hasLetter } from '../../blob-log/records.ts'
 import { type Job, keepRunning } from '../../blob-log/upkeep.ts'
 import type { Service, ServiceHost } from '../service.ts'
+import { serveNbd } from './nbd/server.ts'
 import type { settings } from './settings.ts'
 import { type VolumeMachine, volumeMachine } from './state/machine.ts'
 
@@ -15,6 +16,7 @@ const sweeping: Job<VolumeMachine> = {
 
 export async function open(host: ServiceHost<typeof settings>): Promise<Service<VolumeMachine>> {
   return {
+    ...serveNbd(host, await host.blobLogs<VolumeMachine>()),
     leadBlobLog: leadership => keepRunning(sweeping, leadership, host.clock),
   }
 }

@@ -40,6 +40,11 @@ export async function open(
   return { size, connection: transaction.offset }
 }
 
+/** Returns what `open` would, and changes nothing. */
+export function probe(transaction: Transaction, claim: Omit<Claim, 'connection'>): ReturnType<typeof open> {
+  return open(transaction, claim).finally(() => transaction.discard())
+}
+
 /** Returns a new epoch for the writes of a connection. No write with an earlier one is stored from now on. */
 export async function attach(transaction: Transaction, claim: Claim): Promise<{ epoch: number }> {
   const { holder, connection } = claim

@@ -2,7 +2,7 @@
 import type { BlobLog, BlobMachine, Transaction, View } from '../../../blob-log/blob-log.ts'
 import { hasLetter } from '../../../blob-log/records.ts'
 import { type ExportRule, toStored } from '../../exports/rules.ts'
-import { attach, detach, hasLease, open, readFenced, release, renew } from './attachment.ts'
+import { attach, detach, hasLease, open, probe, readFenced, release, renew } from './attachment.ts'
 import { extents, read, trim, write } from './blocks.ts'
 import { findHeader, putHeader, refuse, requireHeader, requireRule, VOLUME_BYTES_MAX } from './header.ts'
 import {
@@ -22,6 +22,7 @@ export const volumeMachine = {
     configure,
     describe,
     open,
+    probe,
     attach,
     renew,
     detach,
@@ -34,7 +35,7 @@ export const volumeMachine = {
     sweep,
   },
   // A write is not: its first copy could still arrive after newer data.
-  idempotent: new Set(['describe', 'open', 'attach', 'renew', 'detach', 'sweep']),
+  idempotent: new Set(['describe', 'open', 'probe', 'attach', 'renew', 'detach', 'sweep']),
   queries: { inspect, read, extents },
 } satisfies BlobMachine
 

@@ -1,0 +1,107 @@
+/**
+ * Keeps the epoch and the lease of one connection that may write. `state/attachment` is the leader's side.
+ *
+ * Invariants:
+ * - A command is repeated only with a later epoch, which fences all its earlier attempts. So none of them can
+ *   be stored after the client has its answer.
+ * - Nothing is written after the client has gone.
+ */
+import type { Timer } from '../../../base/clock.ts'
+import { Refusal } from '../../../blob-log/blob-log.ts'
+import { KafkaError } from '../../../protocol/errors.ts'
+import { hold } from '../../exports/hold.ts'
+import type { Claim } from '../state/attachment.ts'
+import type { Volume } from '../state/machine.ts'
+import type { Session } from './session.ts'
+
+const RENEWAL_MS = 2_000
+/** The time for which a broker tries to detach a client that has said goodbye. */
+const DETACH_MS = 30_000
+
+export class Attachment {
+  readonly #session: Session
+  readonly #volume: Volume
+  readonly #claim: Claim
+  /** Undefined if the next command must attach first. */
+  #epoch: Promise<number> | undefined
+  #renewal: Timer | undefined
+  /** Whether the log may have an attachment of this connection. */
+  isUsed = false
+
+  constructor(session: Session, volume: Volume, claim: Claim) {
+    this.#session = session
+    this.#volume = volume
+    this.#claim = claim
+    session.client.signal.addEventListener('abort', () => this.#renewal?.cancel())
+  }
+
+  /** Runs a command that needs the epoch, until its outcome is known. */
+  run<Output>(command: (epoch: number) => Promise<Output>): Promise<Output> {
+    return this.#session.hold(async () => {
+      for (;;) {
+        this.#epoch ??= this.#attach()
+        const used = this.#epoch
+        const epoch = await used
+        this.#session.client.signal.throwIfAborted()
+        try {
+          return await command(epoch)
+        } catch (error) {
+          const isStale = error instanceof Refusal && error.code === 'StaleEpoch'
+          if (this.#epoch === used && (isStale || error instanceof KafkaError)) this.#epoch = undefined
+          if (!isStale) throw error
+        }
+      }
+    })
+  }
+
+  /** Ends the attachment, even if the client has gone. Without a leader, its lease runs out instead. */
+  async detach(): Promise<void> {
+    const { host, stopping } = this.#session
+    this.#renewal?.cancel()
+    this.#renewal = undefined
+    const deadline = host.clock.mono() + DETACH_MS
+    const attempt = async () => {
+      if (host.clock.mono() > deadline) return
+      await this.#volume.write('detach', this.#claim)
+      host.logger.info(
+        this.#fields('volume-detached'),
+        `${this.#claim.holder} has detached ${this.#volume.name}`,
+      )
+    }
+    await hold(host.clock, stopping, attempt).catch(() => {})
+  }
+
+  async #attach(): Promise<number> {
+    const { host, client } = this.#session
+    this.isUsed = true
+    const { epoch } = await this.#session.hold(() => this.#volume.write('attach', this.#claim))
+    if (!this.#renewal && !client.signal.aborted) {
+      host.logger.info(
+        this.#fields('volume-attached'),
+        `${this.#claim.holder} has attached ${this.#volume.name}`,
+      )
+      this.#renewSoon()
+    }
+    return epoch
+  }
+
+  /** A renewal does not wait for the one before it, which may hang at a leader that is gone. */
+  #renewSoon(): void {
+    const session = this.#session
+    const renew = async () => {
+      this.#renewSoon()
+      try {
+        session.require('WRITE', this.#volume.name)
+        await this.#volume.write('renew', this.#claim)
+      } catch (error) {
+        const isLost = !(error instanceof KafkaError) || error.error === 'UNKNOWN_TOPIC_ID'
+        if (isLost && this.#renewal) session.expel(this.#volume.name, error as Error)
+      }
+    }
+    this.#renewal = session.host.clock.after(RENEWAL_MS, renew, 'volume-renewal')
+  }
+
+  #fields(event: string) {
+    return { event, volume: this.#volume.name, holder: this.#claim.holder, client: this.#session.client.host }
+  }
+}

@@ -1,0 +1,67 @@
+/**
+ * Finds the export for a name, with the rights of a client.
+ *
+ *     db          the volume, read-only
+ *     db/host-a   the volume for the holder host-a; read-only while another holder has it
+ *     db@monday   a snapshot, read-only
+ *
+ * Invariant: a holder is opened only after the goodbyes that this broker has heard for its volume.
+ */
+import { type BlobLogs, Refusal } from '../../../blob-log/blob-log.ts'
+import { KafkaError } from '../../../protocol/errors.ts'
+import { HOLDER_LENGTH_MAX, isName } from '../../exports/names.ts'
+import { refuse } from '../state/header.ts'
+import type { VolumeMachine } from '../state/machine.ts'
+import { Attachment } from './attachment.ts'
+import type { Export } from './disk.ts'
+import type { Session } from './session.ts'
+
+export class Catalogue {
+  readonly #volumes: BlobLogs<VolumeMachine>
+  /** The connections that are detaching, with the ids of their volumes. */
+  readonly #leaving = new Map<Promise<void>, string>()
+
+  constructor(volumes: BlobLogs<VolumeMachine>) {
+    this.#volumes = volumes
+  }
+
+  /** Opens an export. With `probe`, the volume does not change, and the result is only for describing it. */
+  async open(session: Session, exportName: string, command: 'open' | 'probe'): Promise<Export> {
+    const { address } = session
+    const [, name = '', holder, snapshot] = /^([^/@]*)(?:\/(.*)|@(.*))?$/.exec(exportName) ?? []
+    if (!isName(name) || !isName(holder ?? snapshot ?? name, HOLDER_LENGTH_MAX))
+      refuse('NoSuchVolume', 'the name of an export is VOLUME, VOLUME/HOLDER or VOLUME@SNAPSHOT')
+    session.require('READ', name)
+    const volume = await session.hold(() => this.#volumes.find(name))
+    if (!volume) refuse('NoSuchVolume', `there is no volume ${name}: run \`loggerhead volume create\``)
+    if (!holder || !session.allows('WRITE', name, command === 'probe'))
+      return { volume, ...(await session.hold(() => volume.read('inspect', { address, snapshot }))) }
+    for (const [left, id] of [...this.#leaving]) if (id === volume.id) await left
+    const { size, connection } = await session.hold(() => volume.write(command, { holder, address }))
+    if (connection === undefined) return { volume, size }
+    return { volume, size, attachment: new Attachment(session, volume, { holder, connection, address }) }
+  }
+
+  /** Yields the names of the volumes and snapshots that a client may read. */
+  async *list(session: Session): AsyncGenerator<string> {
+    for (const volume of await session.hold(() => this.#volumes.list())) {
+      if (!session.allows('READ', volume.name)) continue
+      try {
+        await session.hold(() => volume.read('inspect', { address: session.address }))
+        const { snapshots } = await session.hold(() => volume.write('describe', {}))
+        yield* [volume.name, ...snapshots.map(({ name }) => `${volume.name}@${name}`)]
+      } catch (error) {
+        if (!(error instanceof Refusal || error instanceof KafkaError)) throw error
+      }
+    }
+  }
+
+  /** Detaches after `drained`. QEMU does not wait for that before its next process connects. */
+  async leave({ volume, attachment }: Export, drained: Promise<void>): Promise<void> {
+    if (!attachment?.isUsed) return drained
+    const left = drained.then(() => attachment.detach())
+    this.#leaving.set(left, volume.id)
+    await left
+    this.#leaving.delete(left)
+  }
+}

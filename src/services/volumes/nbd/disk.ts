@@ -1,0 +1,129 @@
+/**
+ * A volume or a snapshot as one connection sees it: an array of bytes. This turns ranges of any size into
+ * bounded commands and queries, and knows nothing of the wire.
+ *
+ * Invariants:
+ * - A block is never split between two commands, so it is never torn.
+ * - A query uses a view that was opened after its request had arrived.
+ * - A method settles only after all of its commands have.
+ */
+import { nextTurn } from '../../../base/clock.ts'
+import { forEachConcurrently, Semaphore } from '../../../base/semaphore.ts'
+import type { BlobReader } from '../../../blob-log/blob-log.ts'
+import { READ_BYTES_MAX, WRITE_BYTES_MAX } from '../state/blocks.ts'
+import { BLOCK_BYTES } from '../state/header.ts'
+import type { Volume, VolumeMachine } from '../state/machine.ts'
+import type { Attachment } from './attachment.ts'
+import type { Session } from './session.ts'
+
+/** The bytes that a connection writes at a time, and those that it reads. The writes share a sync. */
+const WINDOW_BYTES = 4 << 20
+
+/** The thing that an export's name means. */
+export interface Export {
+  readonly volume: Volume
+  readonly size: number
+  /** The generation of a snapshot. */
+  readonly snapshot?: number | undefined
+  /** Undefined if the export is read-only. */
+  readonly attachment?: Attachment | undefined
+}
+
+type Reader = BlobReader<VolumeMachine>
+
+export class VolumeDisk {
+  readonly #session: Session
+  readonly #export: Export
+  readonly #reads = new Semaphore(WINDOW_BYTES)
+  readonly #writes = new Semaphore(WINDOW_BYTES)
+  /** The view for the queries of this turn of the event loop. It is opened in the next one. */
+  #nextView: { readonly opened: Promise<Reader>; users: number } | undefined
+
+  constructor(session: Session, exported: Export) {
+    this.#session = session
+    this.#export = exported
+  }
+
+  read(offset: number, target: Buffer): Promise<void> {
+    return inPieces(offset, target, READ_BYTES_MAX, this.#reads, async (at, piece) => {
+      const { data } = await this.#query(view => view.read('read', this.#range(at, piece.length)))
+      piece.set(data)
+    })
+  }
+
+  /** Returns where the range has data. The answer may cover only its beginning. */
+  extents(offset: number, length: number) {
+    return this.#query(view => view.read('extents', this.#range(offset, length)))
+  }
+
+  write(offset: number, bytes: Buffer): Promise<void> {
+    const { volume, attachment } = this.#export
+    const { address } = this.#session
+    return inPieces(offset, bytes, WRITE_BYTES_MAX, this.#writes, (at, piece) => {
+      // An attempt can outlive its connection, whose memory then has the bytes of another client.
+      const data = Buffer.from(piece)
+      return attachment!.run(epoch => volume.write('write', { address, epoch, offset: at, data }))
+    })
+  }
+
+  /** Turns the whole blocks of a range into zeros. */
+  async trim(offset: number, length: number): Promise<void> {
+    const { volume, attachment } = this.#export
+    const { address } = this.#session
+    const end = Math.floor((offset + length) / BLOCK_BYTES)
+    for (let first = Math.ceil(offset / BLOCK_BYTES); first < end; ) {
+      const step = () => attachment!.run(epoch => volume.write('trim', { address, epoch, first, end }))
+      // A step deletes hundreds of records, so it counts as a large write.
+      first = (await this.#writes.run(step, WRITE_BYTES_MAX)).next
+    }
+  }
+
+  async writeZeros(offset: number, length: number): Promise<void> {
+    const head = Math.min(length, (BLOCK_BYTES - (offset % BLOCK_BYTES)) % BLOCK_BYTES)
+    const tail = (length - head) % BLOCK_BYTES
+    await this.trim(offset, length)
+    await this.write(offset, Buffer.alloc(head))
+    await this.write(offset + length - tail, Buffer.alloc(tail))
+  }
+
+  #range(offset: number, length: number) {
+    return { offset, length, address: this.#session.address, snapshot: this.#export.snapshot }
+  }
+
+  #query<Output>(query: (view: Reader) => Promise<Output>): Promise<Output> {
+    const open = () => {
+      this.#nextView = undefined
+      return this.#export.volume.open()
+    }
+    return this.#session.hold(async () => {
+      this.#nextView ??= { opened: nextTurn(this.#session.host.clock).then(open), users: 0 }
+      const shared = this.#nextView
+      shared.users++
+      const view = await shared.opened
+      try {
+        return await query(view)
+      } finally {
+        if (--shared.users === 0) view.close()
+      }
+    })
+  }
+}
+
+/** Calls `run` for pieces of at most `bytesMax`, which meet at the boundaries of blocks. */
+function inPieces(
+  offset: number,
+  bytes: Buffer,
+  bytesMax: number,
+  window: Semaphore,
+  run: (offset: number, piece: Buffer) => Promise<void>,
+): Promise<void> {
+  const pieces: (() => Promise<void>)[] = []
+  for (let done = 0; done < bytes.length; ) {
+    const at = offset + done
+    const piece = bytes.subarray(done, done + bytesMax - (at % BLOCK_BYTES))
+    pieces.push(() => window.run(() => run(at, piece), piece.length))
+    done += piece.length
+  }
+  if (pieces.length === 1) return pieces[0]!()
+  return forEachConcurrently(Math.min(pieces.length, WINDOW_BYTES / bytesMax), pieces, start => start())
+}

@@ -1,0 +1,230 @@
+/**
+ * The "fixed newstyle" handshake: the client sends options until it chooses an export.
+ *
+ * Invariants:
+ * - On an endpoint with TLS, nothing is negotiated before STARTTLS. So there is nothing to forget after it.
+ * - The time limit counts only the time in which the broker waits for the client.
+ */
+import { withinTime } from '../../../base/clock.ts'
+import { Refusal } from '../../../blob-log/blob-log.ts'
+import { KafkaError } from '../../../protocol/errors.ts'
+import { ProtocolViolation } from '../../tcp-client.ts'
+import { BLOCK_BYTES } from '../state/header.ts'
+import type { Catalogue } from './catalogue.ts'
+import type { Export } from './disk.ts'
+import {
+  ALLOCATION,
+  ClientFlag,
+  ExportFlag,
+  GREETING,
+  Info,
+  Magic,
+  Option,
+  PAYLOAD_BYTES_MAX,
+  Reply,
+  uint,
+} from './protocol.ts'
+import type { Session } from './session.ts'
+
+const HANDSHAKE_MS = 30_000
+const OPTION_BYTES_MAX = 16 << 10
+/** `nbdinfo --list` sends a few options for each export. */
+const OPTIONS_MAX = 4_096
+
+const { HAS_FLAGS, READ_ONLY, CAN_MULTI_CONN, SEND_FLUSH, SEND_FUA, SEND_TRIM, SEND_WRITE_ZEROES } =
+  ExportFlag
+const BLOCK_SIZES = [uint(2, Info.BLOCK_SIZE), uint(4, 1), uint(4, BLOCK_BYTES), uint(4, PAYLOAD_BYTES_MAX)]
+/** The replies for the codes of refusals. All others are ERR_POLICY. */
+const ERRORS: Readonly<Record<string, number>> = {
+  ...Reply,
+  NoSuchVolume: Reply.ERR_UNKNOWN,
+  NoSuchSnapshot: Reply.ERR_UNKNOWN,
+  UNKNOWN_TOPIC_ID: Reply.ERR_UNKNOWN,
+}
+
+/** The result of a handshake. */
+export interface Agreement extends Export {
+  readonly isStructured: boolean
+  readonly hasAllocation: boolean
+}
+
+export class Handshake {
+  readonly #session: Session
+  readonly #catalogue: Catalogue
+  #leftMs = HANDSHAKE_MS
+  #option = 0
+  #needsTls: boolean
+  #needsPadding = true
+  #isStructured = false
+  /** The export for which the client has chosen `base:allocation`. */
+  #allocationOf: string | undefined
+
+  constructor(session: Session, catalogue: Catalogue) {
+    this.#session = session
+    this.#catalogue = catalogue
+    this.#needsTls = session.client.startTls !== undefined
+  }
+
+  /** Resolves with undefined if the connection must close without an export. */
+  async run(): Promise<Agreement | undefined> {
+    const { client, host } = this.#session
+    await this.#inTime(client.send([GREETING]))
+    const flags = (await this.#read(4)).readUInt32BE()
+    if (flags > ClientFlag.FIXED_NEWSTYLE + ClientFlag.NO_ZEROES)
+      throw new ProtocolViolation('the client does not speak NBD, or has unknown flags')
+    this.#needsPadding = !(flags & ClientFlag.NO_ZEROES)
+    for (let count = 0; count < OPTIONS_MAX; count++) {
+      await host.turnBudget.pause()
+      const head = await this.#read(16)
+      if (head.readBigUInt64BE() !== Magic.OPTION) throw new ProtocolViolation('an option has a wrong magic')
+      if (head.readUInt32BE(12) > OPTION_BYTES_MAX) throw new ProtocolViolation('an option is too long')
+      this.#option = head.readUInt32BE(8)
+      const data = await this.#read(head.readUInt32BE(12))
+      try {
+        const agreement = await this.#answer(data)
+        if (agreement || this.#option === Option.ABORT) return agreement
+      } catch (error) {
+        if (!(error instanceof Refusal || error instanceof KafkaError)) throw error
+        const type = ERRORS[error instanceof Refusal ? error.code : error.error] ?? Reply.ERR_POLICY
+        // Few clients show the message, and EXPORT_NAME has no place for one.
+        if (this.#option === Option.GO || this.#option === Option.EXPORT_NAME) {
+          const fields = { event: 'volume-refused', client: client.host }
+          host.logger.limited(`nbd ${type}`, fields, `a client of NBD was refused: ${error.message}`, 'info')
+        }
+        if (this.#option === Option.EXPORT_NAME) return undefined
+        await this.#reply(type, Buffer.from(error.message))
+      }
+    }
+    throw new ProtocolViolation(`the client has sent ${OPTIONS_MAX} options, and has chosen no export`)
+  }
+
+  async #answer(data: Buffer): Promise<Agreement | undefined> {
+    const option = this.#option
+    if (this.#needsTls && option !== Option.STARTTLS && option !== Option.ABORT)
+      throw new Refusal('ERR_TLS_REQD', 'this port demands TLS: use nbds://')
+    switch (option) {
+      case Option.EXPORT_NAME: {
+        const agreement = await this.#open(data.toString())
+        const padding = Buffer.alloc(this.#needsPadding ? 124 : 0)
+        await this.#inTime(this.#session.client.send([...describe(agreement), padding]))
+        return agreement
+      }
+      case Option.INFO:
+      case Option.GO: {
+        // The client's wishes do not matter: it must ignore information that it does not know.
+        const name = parse(
+          data,
+          fields => [fields.text(), fields.take(2 * fields.take(2).readUInt16BE())] as const,
+        )[0]
+        const agreement = await this.#open(name)
+        await this.#reply(Reply.INFO, uint(2, Info.EXPORT), ...describe(agreement))
+        await this.#reply(Reply.INFO, ...BLOCK_SIZES)
+        await this.#reply(Reply.ACK)
+        return option === Option.GO ? agreement : undefined
+      }
+      case Option.STARTTLS:
+        await this.#startTls(data)
+        return undefined
+      case Option.LIST:
+        parse(data, () => {})
+        for await (const name of this.#catalogue.list(this.#session))
+          await this.#reply(Reply.SERVER, uint(4, name.length), Buffer.from(name))
+        break
+      case Option.STRUCTURED_REPLY:
+        this.#isStructured = parse(data, () => true)
+        break
+      case Option.LIST_META_CONTEXT:
+      case Option.SET_META_CONTEXT:
+        await this.#matchContexts(data, option === Option.SET_META_CONTEXT)
+        break
+      case Option.ABORT:
+        break
+      default:
+        throw new Refusal('ERR_UNSUP', `the option ${option} is not supported`)
+    }
+    await this.#reply(Reply.ACK)
+    return undefined
+  }
+
+  async #open(name: string): Promise<Agreement> {
+    const command = this.#option === Option.INFO ? 'probe' : 'open'
+    const exported = await this.#catalogue.open(this.#session, name, command)
+    return { ...exported, isStructured: this.#isStructured, hasAllocation: this.#allocationOf === name }
+  }
+
+  async #startTls(data: Buffer): Promise<void> {
+    const session = this.#session
+    if (!session.client.startTls)
+      throw new Refusal('ERR_POLICY', 'this port has no TLS: put nbds:// into loggerhead.volumes.listeners')
+    if (!this.#needsTls) throw new Refusal('ERR_INVALID', 'the connection has TLS already')
+    parse(data, () => {})
+    const user = await this.#inTime(session.client.startTls(this.#encode(Reply.ACK, [])))
+    if (user) session.principal = user
+    this.#needsTls = false
+  }
+
+  async #matchContexts(data: Buffer, isChoice: boolean): Promise<void> {
+    if (isChoice) this.#allocationOf = undefined
+    if (isChoice && !this.#isStructured) throw new Refusal('ERR_INVALID', 'ask for structured replies first')
+    const [name, ...queries] = parse(data, fields => {
+      const texts = [fields.text()]
+      for (let left = fields.take(4).readUInt32BE(); left > 0; left--) texts.push(fields.text())
+      return texts
+    })
+    const wantsAll = !isChoice && (queries.length === 0 || queries.includes('base:'))
+    if (!wantsAll && !queries.includes(ALLOCATION.name)) return
+    if (isChoice) this.#allocationOf = name
+    await this.#reply(Reply.META_CONTEXT, uint(4, isChoice ? ALLOCATION.id : 0), Buffer.from(ALLOCATION.name))
+  }
+
+  #encode(type: number, parts: readonly Buffer[]): Buffer {
+    const body = Buffer.concat(parts)
+    return Buffer.concat([
+      uint(8, Magic.OPTION_REPLY),
+      uint(4, this.#option),
+      uint(4, type),
+      uint(4, body.length),
+      body,
+    ])
+  }
+
+  #reply(type: number, ...parts: Buffer[]): Promise<void> {
+    return this.#inTime(this.#session.client.send([this.#encode(type, parts)]))
+  }
+
+  #read(bytes: number): Promise<Buffer> {
+    return this.#inTime(this.#session.client.read(Buffer.alloc(bytes)))
+  }
+
+  #inTime<Result>(waiting: Promise<Result>): Promise<Result> {
+    const { clock } = this.#session.host
+    const beganMs = clock.mono()
+    const late = () => new ProtocolViolation(`the handshake has taken more than ${HANDSHAKE_MS} ms`)
+    return withinTime(clock, Math.max(0, this.#leftMs), waiting, late, 'nbd-handshake').finally(() => {
+      this.#leftMs -= clock.mono() - beganMs
+    })
+  }
+}
+
+/** Returns the size and the flags of an export. */
+function describe({ size, attachment }: Export): Buffer[] {
+  const flags = attachment ? SEND_FUA | SEND_TRIM | SEND_WRITE_ZEROES : READ_ONLY | CAN_MULTI_CONN
+  return [uint(8, size), uint(2, HAS_FLAGS | SEND_FLUSH | flags)]
+}
+
+/** Lets `read` take the fields of an option. Refuses the option unless they are exactly its data. */
+function parse<Result>(
+  data: Buffer,
+  read: (fields: { take(bytes: number): Buffer; text(): string }) => Result,
+) {
+  const malformed = () => new Refusal('ERR_INVALID', 'the length of the option does not fit its fields')
+  let at = 0
+  const take = (bytes: number) => {
+    at += bytes
+    if (at > data.length) throw malformed()
+    return data.subarray(at - bytes, at)
+  }
+  const result = read({ take, text: () => take(take(4).readUInt32BE()).toString() })
+  if (at < data.length) throw malformed()
+  return result
+}

@@ -1,0 +1,33 @@
+/** The metrics of NBD. Only the tables of commands and errors make labels, so a client cannot add series. */
+import type { Metrics, Sample } from '../../../base/metrics.ts'
+import { Command } from './protocol.ts'
+
+const NAMES = new Map<number, string>(Object.entries(Command).map(([name, code]) => [code, name]))
+
+export class NbdMetrics {
+  connections = 0
+  readonly #requests = new Map<string, Sample>()
+  #readBytes = 0
+  #writtenBytes = 0
+
+  constructor(metrics: Metrics) {
+    metrics.gauge('loggerhead_volume_connections', 'Open connections of NBD.', () => this.connections)
+    const requests = 'Requests of NBD that this broker has answered.'
+    metrics.counter('loggerhead_volume_requests_total', requests, () => this.#requests.values())
+    const [read, written] = [
+      'Bytes that clients have read over NBD.',
+      'Bytes that clients have written over NBD.',
+    ]
+    metrics.counter('loggerhead_volume_read_bytes_total', read, () => this.#readBytes)
+    metrics.counter('loggerhead_volume_written_bytes_total', written, () => this.#writtenBytes)
+  }
+
+  note(code: number, error: string, bytes: number): void {
+    const command = NAMES.get(code) ?? 'unknown'
+    const key = command + error
+    if (!this.#requests.has(key)) this.#requests.set(key, { labels: { command, error }, value: 0 })
+    this.#requests.get(key)!.value++
+    if (code === Command.READ) this.#readBytes += bytes
+    else this.#writtenBytes += bytes
+  }
+}

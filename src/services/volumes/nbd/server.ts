@@ -1,0 +1,45 @@
+/**
+ * Serves volumes over NBD. A connection has a handshake, then requests, and perhaps a goodbye.
+ *
+ * Invariant: only DISC detaches. A client that has merely lost its connection may still have a cache.
+ */
+import type { BlobLogs } from '../../../blob-log/blob-log.ts'
+import type { Service, ServiceHost } from '../../service.ts'
+import type { TcpClient } from '../../tcp-client.ts'
+import type { VolumeMachine } from '../state/machine.ts'
+import { Catalogue } from './catalogue.ts'
+import { Handshake } from './handshake.ts'
+import { NbdMetrics } from './metrics.ts'
+import { Session } from './session.ts'
+import { Transmission } from './transmission.ts'
+
+/** The time for the requests that are running when DISC arrives. */
+const DRAIN_MS = 10_000
+
+export function serveNbd(
+  host: ServiceHost,
+  volumes: BlobLogs<VolumeMachine>,
+): Pick<Service, 'tcp' | 'close'> {
+  const catalogue = new Catalogue(volumes)
+  const metrics = new NbdMetrics(host.metrics)
+  const stopping = new AbortController()
+  const serve = async (client: TcpClient) => {
+    const session = new Session(host, client, stopping.signal)
+    const agreement = await new Handshake(session, catalogue).run()
+    if (!agreement) return
+    const transmission = new Transmission(session, agreement, metrics)
+    await transmission.run()
+    const timer = host.clock.after(DRAIN_MS, () => client.close(), 'nbd-drain')
+    await catalogue.leave(
+      agreement,
+      transmission.drain().finally(() => timer.cancel()),
+    )
+  }
+  return {
+    tcp(client) {
+      metrics.connections++
+      return serve(client).finally(() => metrics.connections--)
+    },
+    close: () => stopping.abort(),
+  }
+}

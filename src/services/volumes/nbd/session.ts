@@ -1,0 +1,59 @@
+/**
+ * One client: who it is, and what the access rules allow it. A client without a certificate is the user
+ * ANONYMOUS. The state machine checks the address list, in every command and every query.
+ */
+import { ipPrefixOf } from '../../../base/ip-address.ts'
+import { Operation } from '../../../security/acl.ts'
+import type { Principal } from '../../../security/authorizer.ts'
+import { hold } from '../../exports/hold.ts'
+import type { ServiceHost } from '../../service.ts'
+import type { TcpClient } from '../../tcp-client.ts'
+import { refuse } from '../state/header.ts'
+
+type Right = 'READ' | 'WRITE'
+
+export class Session {
+  readonly host: ServiceHost
+  readonly client: TcpClient
+  /** Aborted when the broker stops. */
+  readonly stopping: AbortSignal
+  /** The client's address, in the form that the address lists use. */
+  readonly address: string
+  principal: Principal
+
+  constructor(host: ServiceHost, client: TcpClient, stopping: AbortSignal) {
+    this.host = host
+    this.client = client
+    this.stopping = stopping
+    this.address = ipPrefixOf(client.host) ?? ''
+    this.principal = { user: 'ANONYMOUS', host: client.host }
+  }
+
+  allows(right: Right, volume: string, isQuiet = true): boolean {
+    return this.host.authorizeBlobLog(this.principal, Operation[right], `__volume.${volume}`, isQuiet)
+  }
+
+  require(right: Right, volume: string): void {
+    if (!this.allows(right, volume, false))
+      refuse('AccessDenied', `User:${this.principal.user} needs ${right} on the topic __volume.${volume}`)
+  }
+
+  /** Waits for a leader, for as long as the client does. */
+  hold<Output>(attempt: () => Promise<Output>): Promise<Output> {
+    return hold(this.host.clock, this.client.signal, attempt)
+  }
+
+  /** Closes the connection, because it has lost its volume or its rights. */
+  expel(volume: string, { message }: Error): void {
+    const { client, host } = this
+    if (client.signal.aborted) return
+    const fields = { event: 'volume-fenced', volume, client: client.host }
+    host.logger.limited(
+      `fenced ${volume}`,
+      fields,
+      `a client has lost the volume ${volume}: ${message}`,
+      'warn',
+    )
+    client.close()
+  }
+}

@@ -1,0 +1,185 @@
+/**
+ * Reads the requests of a connection, runs them at the same time, and answers each when it has ended.
+ *
+ * Invariants:
+ * - A write is answered when it is committed. So FLUSH and FUA have nothing left to do.
+ * - A request takes all its memory at once, and frees it without waiting for a later request.
+ */
+import { Semaphore } from '../../../base/semaphore.ts'
+import { Refusal } from '../../../blob-log/blob-log.ts'
+import { KafkaError } from '../../../protocol/errors.ts'
+import { ProtocolViolation } from '../../tcp-client.ts'
+import { refuse } from '../state/header.ts'
+import { VolumeDisk } from './disk.ts'
+import type { Agreement } from './handshake.ts'
+import type { NbdMetrics } from './metrics.ts'
+import { ALLOCATION, Chunk, Command, CommandFlag, Errno, Magic, PAYLOAD_BYTES_MAX, uint } from './protocol.ts'
+import type { Session } from './session.ts'
+
+/** Further requests wait in the socket. Linux sends at most 128. */
+const REQUESTS_MAX = 256
+const NO_PAYLOAD = { buffer: Buffer.alloc(0), release() {} }
+const LAST_CHUNK = 1
+
+const { READ, WRITE, DISC, FLUSH, TRIM, WRITE_ZEROES, BLOCK_STATUS } = Command
+/** The flags that a command may have, beside FUA. */
+const FLAGS: Readonly<Record<number, number>> = {
+  [WRITE_ZEROES]: CommandFlag.NO_HOLE,
+  [BLOCK_STATUS]: CommandFlag.REQ_ONE,
+}
+/** The errors for the codes of refusals. All others are EIO. */
+const ERRORS: Readonly<Record<string, keyof typeof Errno>> = {
+  Invalid: 'EINVAL',
+  NoSpace: 'ENOSPC',
+  ReadOnly: 'EPERM',
+  Fenced: 'EPERM',
+  AccessDenied: 'EPERM',
+}
+
+interface Request extends Record<'flags' | 'command' | 'offset' | 'length', number> {
+  readonly cookie: bigint
+}
+
+export class Transmission {
+  readonly #session: Session
+  readonly #agreement: Agreement
+  readonly #metrics: NbdMetrics
+  readonly #disk: VolumeDisk
+  readonly #running = new Semaphore(REQUESTS_MAX)
+
+  constructor(session: Session, agreement: Agreement, metrics: NbdMetrics) {
+    this.#session = session
+    this.#agreement = agreement
+    this.#metrics = metrics
+    this.#disk = new VolumeDisk(session, agreement)
+  }
+
+  /** Resolves when the client has sent DISC. Requests may still be running then. */
+  async run(): Promise<void> {
+    const { client, host } = this.#session
+    for (const head = Buffer.alloc(28); ; await host.turnBudget.pause()) {
+      const request = decode(await client.read(head))
+      const { command, length } = request
+      if (command === DISC) return
+      const hasPayload = (command === READ || command === WRITE) && length > 0
+      if (hasPayload && length > PAYLOAD_BYTES_MAX)
+        throw new ProtocolViolation(`a request has ${length} bytes, and the limit is ${PAYLOAD_BYTES_MAX}`)
+      await this.#running.acquire()
+      const memory = hasPayload ? await client.allocate(length) : NO_PAYLOAD
+      try {
+        if (hasPayload && command === WRITE) await client.read(memory.buffer)
+      } catch (error) {
+        memory.release()
+        throw error
+      }
+      void this.#serve(request, memory.buffer).finally(() => {
+        memory.release()
+        this.#running.release()
+      })
+    }
+  }
+
+  /** Resolves when all requests have ended. */
+  async drain(): Promise<void> {
+    await this.#running.acquire(REQUESTS_MAX)
+  }
+
+  async #serve(request: Request, payload: Buffer): Promise<void> {
+    const { client, host } = this.#session
+    const volume = this.#agreement.volume.name
+    try {
+      const reply = await this.#execute(request, payload)
+      this.#metrics.note(request.command, 'none', payload.length)
+      await client.send(reply)
+    } catch (error) {
+      if (client.signal.aborted) return
+      const code = error instanceof Refusal ? error.code : ''
+      const errno = ERRORS[code] ?? 'EIO'
+      const { message } = error as Error
+      const fields = { event: 'volume-request-failed', volume, client: client.host }
+      if (errno === 'EIO')
+        host.logger.limited(`nbd ${volume}`, fields, `a request for ${volume} has failed: ${message}`)
+      // After an error that nobody has foreseen, a write could still be stored. It must get no answer.
+      if (!code && !(error instanceof KafkaError)) return client.close()
+      this.#metrics.note(request.command, errno, 0)
+      await client.send(this.#error(request, Errno[errno], Buffer.from(message))).catch(() => {})
+      if (code === 'Fenced' || code === 'AccessDenied') this.#session.expel(volume, error as Error)
+    }
+  }
+
+  /** Returns the reply. */
+  async #execute(request: Request, payload: Buffer): Promise<Buffer[]> {
+    const { command, offset, length } = request
+    this.#check(request)
+    if (command === READ) {
+      await this.#disk.read(offset, payload)
+      if (!this.#agreement.isStructured) return [simpleReply(request, 0), payload]
+      return length ? chunk(request, Chunk.OFFSET_DATA, uint(8, offset), payload) : chunk(request, Chunk.NONE)
+    }
+    if (command === BLOCK_STATUS) return this.#blockStatus(request)
+    if (command === WRITE) await this.#disk.write(offset, payload)
+    else if (command === TRIM) await this.#disk.trim(offset, length)
+    else if (command === WRITE_ZEROES) await this.#disk.writeZeros(offset, length)
+    else if (command !== FLUSH) refuse('Invalid', `the command ${command} is not supported`)
+    return [simpleReply(request, 0)]
+  }
+
+  #check({ command, flags, offset, length }: Request): void {
+    const { volume, size, attachment } = this.#agreement
+    const isWrite = command === WRITE || command === WRITE_ZEROES
+    const isChange = isWrite || command === TRIM
+    if (isChange && !attachment)
+      throw new Refusal('ReadOnly', `the export is read-only: only the one holder of ${volume.name} writes`)
+    this.#session.require(isChange ? 'WRITE' : 'READ', volume.name)
+    if (flags & ~(CommandFlag.FUA | (FLAGS[command] ?? 0)))
+      refuse('Invalid', 'a flag does not fit the command')
+    if (offset + length > size) refuse(isWrite ? 'NoSpace' : 'Invalid', `the export has only ${size} bytes`)
+  }
+
+  async #blockStatus(request: Request): Promise<Buffer[]> {
+    if (!this.#agreement.hasAllocation || request.length === 0)
+      refuse('Invalid', `BLOCK_STATUS needs a length, and the context ${ALLOCATION.name}`)
+    const extents = await this.#disk.extents(request.offset, request.length)
+    const descriptors = extents
+      .slice(0, request.flags & CommandFlag.REQ_ONE ? 1 : undefined)
+      .flatMap(({ length, hasData }) => [uint(4, length), uint(4, hasData ? 0 : ALLOCATION.HOLE_OF_ZEROS)])
+    return chunk(request, Chunk.BLOCK_STATUS, uint(4, ALLOCATION.id), Buffer.concat(descriptors))
+  }
+
+  #error(request: Request, errno: number, message: Buffer): Buffer[] {
+    if (!this.#agreement.isStructured) return [simpleReply(request, errno)]
+    return chunk(request, Chunk.ERROR, uint(4, errno), uint(2, message.length), message)
+  }
+}
+
+function decode(head: Buffer): Request {
+  if (head.readUInt32BE() !== Magic.REQUEST) throw new ProtocolViolation('a request has a wrong magic')
+  return {
+    flags: head.readUInt16BE(4),
+    command: head.readUInt16BE(6),
+    cookie: head.readBigUInt64BE(8),
+    // An offset that this rounds is far beyond the end of every volume.
+    offset: head.readUInt32BE(16) * 2 ** 32 + head.readUInt32BE(20),
+    length: head.readUInt32BE(24),
+  }
+}
+
+function simpleReply({ cookie }: Request, errno: number): Buffer {
+  const head = Buffer.allocUnsafe(16)
+  head.writeUInt32BE(Magic.SIMPLE_REPLY)
+  head.writeUInt32BE(errno, 4)
+  head.writeBigUInt64BE(cookie, 8)
+  return head
+}
+
+/** Returns a structured reply that has one chunk. */
+function chunk({ cookie }: Request, type: number, ...parts: Buffer[]): Buffer[] {
+  const head = Buffer.allocUnsafe(20)
+  const bytes = parts.reduce((sum, part) => sum + part.length, 0)
+  head.writeUInt32BE(Magic.STRUCTURED_REPLY)
+  head.writeUInt16BE(LAST_CHUNK, 4)
+  head.writeUInt16BE(type, 6)
+  head.writeBigUInt64BE(cookie, 8)
+  head.writeUInt32BE(bytes, 16)
+  return [head, ...parts]
+}
