@@ -10,7 +10,7 @@ const missing = await installHelm()
 if (missing) process.stderr.write(`SKIPPED: ${missing}\n`)
 
 const EVERYTHING =
-  'tls.existingSecret=tls,external.domain=example.com,networkPolicy.enabled=true,serviceMonitor.enabled=true,events.enabled=true,s3.enabled=true'
+  'tls.existingSecret=tls,external.domain=example.com,networkPolicy.enabled=true,serviceMonitor.enabled=true,events.enabled=true,s3.enabled=true,volumes.enabled=true,files.enabled=true'
 
 const helm = (...args: string[]) => runOrThrow('helm', [...args, '--kube-version=1.28.0'], { cwd: root })
 const statefulSet = (values: string) =>
@@ -29,20 +29,20 @@ describe.skipIf(missing)('the templates of the Helm chart', () => {
     expect(wanted.match(/console.mode=[\w-]+/g)).toEqual(['console.mode=read-only'])
   })
 
-  test.each(['tls.existingSecret=null', 'external.domain=example.com,events.enabled=true,s3.enabled=true'])(
-    'give a broker only settings that it knows and accepts, with %s',
-    async values => {
-      const variables: Record<string, string> = { POD_INDEX: '4', POD_NAME: 'loggerhead-4', NODE_NAME: 'a.b' }
-      const text = (await statefulSet(values)).replaceAll(/\$\((\w+)\)/g, (_, name) => variables[name]!)
-      const args = [join(root, 'bin/loggerhead.js'), 'config', ...text.match(/(?<=- ")--set=.*(?=")/g)!]
-      const env = { ...process.env, LOGGERHEAD_CLUSTER_SECRET: 'secret' }
-      const { code, stdout, stderr } = await run(process.execPath, args, { env })
-      expect(code, stderr).toBe(0)
-      expect(stderr).not.toMatch(/unknown|effect/)
-      expect(stdout).toMatch(/^node.id=4 /m)
-      expect(stdout).toContain('CLIENT:PLAINTEXT')
-    },
-  )
+  test.each([
+    'tls.existingSecret=null',
+    'external.domain=example.com,events.enabled=true,s3.enabled=true,volumes.enabled=true,files.enabled=true',
+  ])('give a broker only settings that it knows and accepts, with %s', async values => {
+    const variables: Record<string, string> = { POD_INDEX: '4', POD_NAME: 'loggerhead-4', NODE_NAME: 'a.b' }
+    const text = (await statefulSet(values)).replaceAll(/\$\((\w+)\)/g, (_, name) => variables[name]!)
+    const args = [join(root, 'bin/loggerhead.js'), 'config', ...text.match(/(?<=- ")--set=.*(?=")/g)!]
+    const env = { ...process.env, LOGGERHEAD_CLUSTER_SECRET: 'secret' }
+    const { code, stdout, stderr } = await run(process.execPath, args, { env })
+    expect(code, stderr).toBe(0)
+    expect(stderr).not.toMatch(/unknown|effect/)
+    expect(stdout).toMatch(/^node.id=4 /m)
+    expect(stdout).toContain('CLIENT:PLAINTEXT')
+  })
 
   test('describe the same pods for any number of them, so that scaling restarts none', async () => {
     const [three, five] = [await statefulSet(EVERYTHING), await statefulSet(`${EVERYTHING},replicas=5`)]

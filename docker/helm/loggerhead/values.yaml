@@ -34,6 +34,14 @@ s3:
   # Serves Amazon's S3 API on port 9000. Clients need a key: loggerhead s3 key create.
   enabled: false
 
+volumes:
+  # Serves volumes over NBD on port 10809. With tls.existingSecret, clients must use STARTTLS.
+  enabled: false
+
+files:
+  # Serves file systems over NFSv3 on port 2049, always without TLS.
+  enabled: false
+
 # Kubernetes does not let an upgrade change these.
 storage:
   size: 20Gi

@@ -59,6 +59,12 @@ loggerhead.events.listeners: {{ ternary "http" "https" (empty .Values.tls.existi
 {{- if .Values.s3.enabled }}
 loggerhead.s3.listeners: {{ ternary "http" "https" (empty .Values.tls.existingSecret) }}://:9000
 {{- end }}
+{{- if .Values.volumes.enabled }}
+loggerhead.volumes.listeners: {{ ternary "nbd" "nbds" (empty .Values.tls.existingSecret) }}://:10809
+{{- end }}
+{{- if .Values.files.enabled }}
+loggerhead.files.listeners: nfs://:2049
+{{- end }}
 {{- /* The console shares its port with the metrics, so it would let in those whom `clients` keeps out. */}}
 {{- if and .Values.networkPolicy.enabled .Values.networkPolicy.clients }}
 loggerhead.console.mode: "off"

@@ -17,6 +17,12 @@ spec:
     {{- if .Values.s3.enabled }}
     - { name: s3, port: 9000, targetPort: s3 }
     {{- end }}
+    {{- if .Values.volumes.enabled }}
+    - { name: nbd, port: 10809, targetPort: nbd }
+    {{- end }}
+    {{- if .Values.files.enabled }}
+    - { name: nfs, port: 2049, targetPort: nfs }
+    {{- end }}
 ---
 apiVersion: v1
 kind: Service

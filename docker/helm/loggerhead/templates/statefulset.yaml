@@ -74,6 +74,12 @@ spec:
             {{- if .Values.s3.enabled }}
             - { name: s3, containerPort: 9000 }
             {{- end }}
+            {{- if .Values.volumes.enabled }}
+            - { name: nbd, containerPort: 10809 }
+            {{- end }}
+            {{- if .Values.files.enabled }}
+            - { name: nfs, containerPort: 2049 }
+            {{- end }}
             - { name: http, containerPort: 9644 }
             {{- if .Values.external.domain }}
             - { name: external, containerPort: 9094 }
