@@ -243,6 +243,14 @@ export class HostedService {
     }
     const service = await open(serviceHostOf(this.definition.name, shared, broker, this.#servedPort))
     this.#service = service
+    if (service.tcp) {
+      const help = 'Bytes of requests and answers that the clients of this protocol hold in memory.'
+      broker.registry.gauge(
+        `loggerhead_${this.port!.name}_request_bytes_held`,
+        help,
+        () => this.#open?.heldBytes?.() ?? 0,
+      )
+    }
     if (this.#isClosed) await this.#closeService()
     const onError = (error: unknown) => {
       if (!(error instanceof HttpError || error instanceof KafkaError)) this.#logBug(error)

@@ -12,7 +12,7 @@
 import { assert } from '../base/assert.ts'
 import type { BufferPool, BufferRef } from '../base/buffer-pool.ts'
 import type { Clock, Timer } from '../base/clock.ts'
-import { MemoryAccount, type MemoryPool } from '../base/memory-pool.ts'
+import type { MemoryAccount } from '../base/memory-pool.ts'
 import type { Connection, ConnectionEvents } from '../base/network.ts'
 import { StallWatch } from '../base/stall-watch.ts'
 import type { TlsServer } from '../base/tls.ts'
@@ -29,12 +29,14 @@ const KEEP_ALIVE_MS = 5_000
 /** Time in which a client can read its last bytes. */
 const LINGER_MS = 5_000
 
+/** A client's memory for requests of up to `SMALL_BYTES_MAX`, and for larger ones. */
+export type Accounts = Readonly<Record<'small' | 'large', MemoryAccount>>
+
 /** The parts that the connections of a port share. */
 export interface TcpShared {
   readonly clock: Clock
   readonly buffers: BufferPool
-  readonly small: MemoryPool
-  readonly large: MemoryPool
+  accountsOf(host: string): Accounts
   /** Returns the user with a certificate's subject, if a rule names one. */
   userOf(subject: string): string | undefined
   logFault(host: string, reason: string): void
@@ -48,10 +50,9 @@ export class TcpConnection implements TcpClient {
   #connection: Connection
   readonly #shared: TcpShared
   readonly #closing = new AbortController()
-  readonly #small: MemoryAccount
-  readonly #large: MemoryAccount
-  /** The memory of the buffers from `allocate`. */
-  readonly #allocated = new Set<ArrayBufferLike>()
+  readonly #accounts: Accounts
+  /** The memory of the buffers from `allocate`, with the account that counts it. */
+  readonly #allocated = new Map<ArrayBufferLike, MemoryAccount>()
   readonly #stall = new StallWatch()
   /** The promises that wait for the network. */
   readonly #waits = new Set<PromiseWithResolvers<void>>()
@@ -73,8 +74,7 @@ export class TcpConnection implements TcpClient {
     this.startTls = tls && (consent => this.#startTls(tls, consent))
     this.#connection = connection
     this.#shared = shared
-    this.#small = new MemoryAccount(shared.small)
-    this.#large = new MemoryAccount(shared.large)
+    this.#accounts = shared.accountsOf(this.host)
     connection.keepAlive?.(KEEP_ALIVE_MS)
     this.events = {
       secured: () => this.#onSecured?.(),
@@ -108,12 +108,12 @@ export class TcpConnection implements TcpClient {
   }
 
   async allocate(bytes: number): ReturnType<TcpClient['allocate']> {
-    const account = bytes > SMALL_BYTES_MAX ? this.#large : this.#small
+    const account = this.#accounts[bytes > SMALL_BYTES_MAX ? 'large' : 'small']
     const counted = Math.max(bytes, COUNTED_BYTES_MIN)
     if (!(await account.take(counted, this.signal))) throw this.signal.reason
     const held = this.#shared.buffers.acquire(bytes)
     const memory = held.buffer.buffer
-    this.#allocated.add(memory)
+    this.#allocated.set(memory, account)
     const release = () => {
       held.release()
       this.#allocated.delete(memory)
@@ -143,7 +143,7 @@ export class TcpConnection implements TcpClient {
     // A read into other memory waits for the next request, which a client need not send.
     const isFilling = this.#reading !== undefined && this.#allocated.has(this.#reading.target.buffer)
     this.#stall.check(isFilling || pendingBytes > 0, this.#receivedBytes + sendProgress)
-    if (!this.#stall.isStalled || !(this.#small.isInTheWay || this.#large.isInTheWay)) return
+    if (!this.#stall.isStalled || !this.#allocated.values().some(account => account.isInTheWay)) return
     this.#shared.logFault(this.host, 'the client holds memory that others need, and makes no progress')
     this.close()
   }

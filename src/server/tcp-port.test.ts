@@ -50,15 +50,19 @@ async function open(network: Network, clock: Clock, tcp: TcpHandler, settings = 
 
 async function inMemory(tcp: TcpHandler) {
   const clock = new ManualClock()
-  const network = new MemoryNetwork({ clock }).host('broker')
+  const machines = new MemoryNetwork({ clock })
+  const network = machines.host('broker')
   const scene = await open(network, clock, tcp, { 'loggerhead.request.memory.bytes': 4 * MIB })
-  async function dial(...parts: (string | Buffer)[]) {
+  const dial = (...parts: (string | Buffer)[]) => dialFrom('broker', ...parts)
+  async function dialFrom(host: string, ...parts: (string | Buffer)[]) {
     const seen = { chunks: [] as Buffer[], isClosed: false }
-    const dialling = network.connect(scene.address, () => ({
-      data: bytes => void seen.chunks.push(Buffer.from(bytes)),
-      drain() {},
-      close: () => Object.assign(seen, { isClosed: true }),
-    }))
+    const dialling = machines
+      .host(host)
+      .connect(host === 'broker' ? scene.address : { ...scene.address, host: 'broker' }, () => ({
+        data: bytes => void seen.chunks.push(Buffer.from(bytes)),
+        drain() {},
+        close: () => Object.assign(seen, { isClosed: true }),
+      }))
     await clock.advance(1)
     const connection = await dialling
     for (const part of parts) connection.send([Buffer.from(part)])
@@ -69,7 +73,7 @@ async function inMemory(tcp: TcpHandler) {
     await clock.advance(ms)
     for (let i = 0; i < 100; i++) await clock.settle()
   }
-  return { ...scene, pass, dial }
+  return { ...scene, pass, dial, dialFrom }
 }
 
 const sizeOf = (bytes: number) => Buffer.from(Uint32Array.of(bytes).buffer)
@@ -158,6 +162,14 @@ test.each([
   await pass(2_000)
   expect(lines).toEqual([expect.stringContaining('holds memory that others need')])
   expect([Buffer.concat(large.chunks).length, idle.isClosed]).toEqual([MIB, false])
+})
+
+test('the connections of one machine do not hold up another machine', async () => {
+  const { pass, dialFrom } = await inMemory(echo())
+  for (let i = 0; i < 5; i++) await dialFrom('10.0.0.6', sizeOf(2 * MIB))
+  const other = await dialFrom('10.0.0.7', sizeOf(MIB), Buffer.alloc(MIB))
+  await pass()
+  expect(Buffer.concat(other.chunks).length).toBe(MIB)
 })
 
 test('a client whose requests wait for the broker is not closed, although others need its memory', async () => {

@@ -5,9 +5,11 @@
  * - An error of a handler closes its own connection, and nothing else.
  * - The port has its own memory for requests. So calls that wait for a leader never pause Kafka's clients.
  * - A quarter of that memory is for small requests. So large ones that never end do not hold them up.
+ * - The connections of another machine share their part of it. So one machine cannot hold up the others.
  */
 import { BufferPool } from '../base/buffer-pool.ts'
-import { MemoryPool } from '../base/memory-pool.ts'
+import { isLoopbackIp } from '../base/ip-address.ts'
+import { MemoryAccount, MemoryPool } from '../base/memory-pool.ts'
 import type { ConnectionEvents, Network } from '../base/network.ts'
 import { STALL_CHECK_MS } from '../base/stall-watch.ts'
 import { KafkaError } from '../protocol/errors.ts'
@@ -15,7 +17,7 @@ import { PrincipalRules } from '../security/principal-rules.ts'
 import type { Port, PortHandlers } from '../services/port.ts'
 import { ProtocolViolation } from '../services/tcp-client.ts'
 import { bindEndpoints, type OpenPort, type PortContext, textsOf } from './port.ts'
-import { TcpConnection, type TcpShared } from './tcp-connection.ts'
+import { type Accounts, TcpConnection, type TcpShared } from './tcp-connection.ts'
 
 const REFUSED: ConnectionEvents = { data() {}, drain() {}, close() {} }
 
@@ -32,7 +34,8 @@ export async function openTcpPort(
   service: TcpService,
 ): Promise<OpenPort> {
   const { config, clock, network, limiter, logger } = context
-  const shared = sharedOf(context, port)
+  const memory = new PortMemory(context)
+  const shared = sharedOf(context, port, memory)
   const admit = limiter.admitTo(port.name)
   const clients = new Set<TcpConnection>()
   // Each export has its own list of addresses, so the port is not open to every client.
@@ -60,13 +63,13 @@ export async function openTcpPort(
   )
   const check = () => {
     for (const client of clients) client.checkProgress()
-    shared.buffers.trim(clock.mono())
+    memory.trim(new Set(clients.values().map(({ host }) => host)), clock.mono())
     timer = clock.after(STALL_CHECK_MS, check, 'tcp-port')
   }
   let timer = clock.after(STALL_CHECK_MS, check, 'tcp-port')
   return {
     ...bound,
-    heldBytes: () => shared.small.usedBytes + shared.large.usedBytes,
+    heldBytes: () => memory.small.usedBytes + memory.large.usedBytes,
     async close() {
       timer.cancel()
       await bound.close()
@@ -75,16 +78,46 @@ export async function openTcpPort(
   }
 }
 
-function sharedOf({ config, clock, logger }: PortContext, { name, title }: Port): TcpShared {
-  const bytes = config.value('loggerhead.request.memory.bytes')
+class PortMemory {
+  readonly buffers: BufferPool
+  readonly small: MemoryPool
+  readonly large: MemoryPool
+  readonly #byHost = new Map<string, Accounts>()
+
+  constructor({ config, clock }: PortContext) {
+    const bytes = config.value('loggerhead.request.memory.bytes')
+    // A pool has a third of its common memory as a reserve.
+    const pool = (share: number) => new MemoryPool(clock, 0.75 * share * bytes)
+    this.buffers = new BufferPool(bytes)
+    this.small = pool(1 / 4)
+    this.large = pool(3 / 4)
+  }
+
+  accountsOf(host: string): Accounts {
+    const accounts = this.#byHost.get(host) ?? {
+      small: new MemoryAccount(this.small),
+      large: new MemoryAccount(this.large),
+    }
+    if (!isLoopbackIp(host)) this.#byHost.set(host, accounts)
+    return accounts
+  }
+
+  trim(connected: ReadonlySet<string>, nowMs: number): void {
+    for (const host of this.#byHost.keys()) if (!connected.has(host)) this.#byHost.delete(host)
+    this.buffers.trim(nowMs)
+  }
+}
+
+function sharedOf(
+  { config, clock, logger }: PortContext,
+  { name, title }: Port,
+  memory: PortMemory,
+): TcpShared {
   const rules = PrincipalRules.parse(config.valueFor(name, 'ssl.principal.mapping.rules'))
-  // A pool has a third of its common memory as a reserve.
-  const pool = (share: number) => new MemoryPool(clock, 0.75 * share * bytes)
   return {
     clock,
-    buffers: new BufferPool(bytes),
-    small: pool(1 / 4),
-    large: pool(3 / 4),
+    buffers: memory.buffers,
+    accountsOf: host => memory.accountsOf(host),
     userOf: subject => rules?.nameOf(subject),
     logFault(client, reason) {
       const fields = { event: 'client-dropped', listener: name, client, reason }
