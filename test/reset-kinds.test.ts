@@ -69,6 +69,7 @@ async function openScene(): Promise<Scene> {
       kvPort: 0,
       schemaRegistry: true,
       events: true,
+      console: true,
       buckets: ['uploads', 'doomed'],
       users: { admin: 'secret' },
       topics: ['orders', 'payments', 'doomed', 'guestbook'],
@@ -80,7 +81,11 @@ async function openScene(): Promise<Scene> {
         'transaction.state.log.num.partitions': 1,
         'share.coordinator.state.topic.num.partitions': 1,
       },
-      extraConfig: { 'loggerhead.guestbook.listeners': serviceAddress },
+      extraConfig: {
+        'loggerhead.volumes.listeners': 'nbd://127.0.0.1:0',
+        'loggerhead.files.listeners': 'nfs://127.0.0.1:0',
+        'loggerhead.guestbook.listeners': serviceAddress,
+      },
     },
     { ...world, disk: new MemoryDisk(), logger: silentLogger, services: [...SERVICES, guestbook] },
   )

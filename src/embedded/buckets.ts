@@ -1,7 +1,7 @@
 /** The object store of the brokers in this process: how clients reach it, and the buckets of the options. */
 import { refuse } from '../base/arguments.ts'
 import type { Config } from '../broker/settings/load.ts'
-import { isBlobLogTopic } from '../services/catalogue.ts'
+import { findBlobLog } from '../services/catalogue.ts'
 import type { BucketControl } from '../services/object-access.ts'
 import type { Nodes } from './nodes.ts'
 
@@ -31,7 +31,8 @@ export async function createBuckets({ nodes, buckets }: { nodes: Nodes; buckets:
 
 export async function emptyBuckets({ nodes }: { nodes: Nodes }): Promise<void> {
   const topics = [...nodes.newest.cluster.metadata.topics]
-  if (topics.some(({ name }) => isBlobLogTopic(name, 'objects'))) await control(nodes, store => store.empty())
+  if (topics.some(({ name }) => findBlobLog(name)?.service === 'objects'))
+    await control(nodes, store => store.empty())
 }
 
 function control(nodes: Nodes, run: (store: BucketControl) => Promise<void>): Promise<void> {

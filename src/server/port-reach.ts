@@ -12,6 +12,10 @@ import { isWildcard } from '../broker/settings/quorum.ts'
 import { formatEndpoint, hasTls } from '../services/endpoints.ts'
 import type { Port } from '../services/port.ts'
 
+export function notServedText({ title, setting }: Pick<Port, 'title' | 'setting'>): string {
+  return `${title} is not served here, because ${setting} is empty: give it an address`
+}
+
 /**
  * Returns why a client cannot use a port, with the remedy, or undefined if it can. The program that embeds a
  * broker needs no port. So there, a closed port counts as one on `localhost`.
@@ -27,7 +31,7 @@ export function findObstacle(
   const isLocal = isLoopback(canonicalIp(clientHost) ?? clientHost)
   if (endpoints.length === 0) {
     if (isEmbedded && isLocal) return undefined
-    return `${title} is not served here, because ${setting} is empty: give it an address`
+    return notServedText({ title, setting })
   }
   const outer = entrance.map(({ host }) => host).filter(host => !isLoopback(host))
   const entered = outer.length > 0 ? outer : [config.value('loggerhead.http.host')]

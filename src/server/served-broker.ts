@@ -24,7 +24,7 @@ import { hostNamesOf } from './cross-site.ts'
 import { openHealthPort } from './health-port.ts'
 import { HostedService } from './hosted-service.ts'
 import type { OpenPort } from './port.ts'
-import { findObstacle } from './port-reach.ts'
+import { findObstacle, notServedText } from './port-reach.ts'
 import { type HealthReport, healthRoutes, type Sources } from './routes.ts'
 import type { Siblings } from './service-host.ts'
 
@@ -173,6 +173,10 @@ function siblingsOf(
       requireReach('s3', caller.principal)
       return (await find('s3')!.require()).objectsFor!(caller)
     },
+    async exports(port, principal, request) {
+      requireReach(port, principal)
+      return (await find(port)!.require()).exportsFor!(principal, request)
+    },
   }
 }
 
@@ -243,6 +247,8 @@ class Phase implements Sources {
     const prober = this.#services.find(({ port }) => port?.healthPaths?.test(path))
     const service = prober ?? this.#services.find(({ httpPaths }) => httpPaths?.test(path))
     if (!service) return undefined
+    if (!prober && service.port?.endpoints.length === 0)
+      return Promise.resolve(json(403, { error: 'PORT_NOT_REACHABLE', message: notServedText(service.port) }))
     if (!this.#isRunning) {
       const status = this.#status(false)
       return service.standIn(request, status, this.#waitsFor()) ?? Promise.resolve(json(503, { status }))

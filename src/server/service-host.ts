@@ -19,7 +19,8 @@ import { JaasCredentials } from './jaas-credentials.ts'
 import { sessionsOf } from './sessions.ts'
 
 /** The ways from one service to the others. */
-export interface Siblings extends Pick<ServiceHost, 'requireReach' | 'schemas' | 'events' | 'objects'> {
+export interface Siblings
+  extends Pick<ServiceHost, 'requireReach' | 'schemas' | 'events' | 'objects' | 'exports'> {
   /** Returns the ports that the services have bound, and the one for health. */
   httpPorts(): number[]
   /** Returns the blob logs of all services, and loads their code. */

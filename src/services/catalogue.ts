@@ -44,9 +44,10 @@ export function isSharedTopic(topic: string, services: Services = SERVICES): boo
   return services.some(({ sharedTopic }) => sharedTopic?.name === topic)
 }
 
-/** Returns whether a topic is a blob log of a service. */
-export function isBlobLogTopic(topic: string, service: string, services: Services = SERVICES): boolean {
-  return services.some(({ name, blobLog }) => name === service && blobLog && topic.startsWith(blobLog.prefix))
+/** Returns the service of a topic that is a blob log, and a title such as `bucket photos`. */
+export function findBlobLog(topic: string, services: Services = SERVICES) {
+  const { name, blobLog } = services.find(one => one.blobLog && topic.startsWith(one.blobLog.prefix)) ?? {}
+  return blobLog && { service: name!, title: `${blobLog.noun} ${topic.slice(blobLog.prefix.length)}` }
 }
 
 /** Returns whether a topic is an internal one of which every broker has a replica. */

@@ -37,6 +37,7 @@ import type { SchemaSource } from '../schemas/format.ts'
 import type { Principal } from '../security/authorizer.ts'
 import type { BusAccess } from './bus-access.ts'
 import type { Endpoint } from './endpoints.ts'
+import type { ExportAccess } from './export-access.ts'
 import type { BucketControl, ObjectAccess, ObjectCaller } from './object-access.ts'
 import type { OutageControl } from './outages.ts'
 import type { PortDescription, PortHandlers } from './port.ts'
@@ -70,7 +71,7 @@ export interface ServiceDefinition {
   standIn?(request: HttpRequest, broker: IdleBroker): Promise<HttpResponse>
   readonly topics?: readonly ServiceTopic[]
   /** The kind of its blob logs, whose topics are `PREFIXNAME`. `load` then has their `blobMachine`. */
-  readonly blobLog?: { readonly prefix: `__${string}.`; readonly featureLevel: number }
+  readonly blobLog?: { readonly prefix: `__${string}.`; readonly noun: string; readonly featureLevel: number }
   /** An ordinary topic in which it keeps its state; see `ServiceHost.sharedLog`. */
   readonly sharedTopic?: SharedTopic
   /** Whether it has `Service.checkRecords`. It is then loaded with the first batch that needs the check. */
@@ -123,6 +124,8 @@ export interface Service<Machine extends BlobMachine = BlobMachine> extends Part
   eventsFor?(principal: Principal, signal: AbortSignal): BusAccess
   /** Answers `ServiceHost.objects`. */
   objectsFor?(caller: ObjectCaller): ObjectAccess
+  /** Answers `ServiceHost.exports`. */
+  exportsFor?(principal: Principal, request: Pick<HttpRequest, 'header'>): ExportAccess
   readonly bucketControl?: BucketControl
   /** Writes to `ServiceHost.pastTopics`, on one broker, before a full `reset()` deletes the topics. */
   prepareReset?(): Promise<void>
@@ -260,6 +263,12 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
   events(principal: Principal, signal: AbortSignal): Promise<BusAccess>
   /** Returns the object store with the rights of a caller. Rejects as `requireReach` throws. */
   objects(caller: ObjectCaller): Promise<ObjectAccess>
+  /** Returns the volumes or the file systems that a principal may see. Rejects as `requireReach` throws. */
+  exports(
+    port: 'nbd' | 'nfs',
+    principal: Principal,
+    request: Pick<HttpRequest, 'header'>,
+  ): Promise<ExportAccess>
 }
 
 /** The client of a request. */

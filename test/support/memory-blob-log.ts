@@ -13,7 +13,7 @@ export class MemoryBlobLog<Machine extends BlobMachine> {
   readonly #machine: Machine
   #offset = 0
   #work = { calls: 0, entries: 0, records: 0 }
-  readonly #values = new Map<string, Buffer>()
+  readonly values = new Map<string, Buffer>()
 
   readonly #view: View = {
     get: async key => this.#find(key),
@@ -25,7 +25,7 @@ export class MemoryBlobLog<Machine extends BlobMachine> {
       this.#work.calls++
       this.#work.entries += keys.length
       return keys.map(name => {
-        const [key, value] = [Buffer.from(name, 'latin1'), this.#values.get(name)!]
+        const [key, value] = [Buffer.from(name, 'latin1'), this.values.get(name)!]
         return { key, value: this.#machine.isData(key) ? Buffer.alloc(0) : value, valueBytes: value.length }
       })
     },
@@ -49,9 +49,9 @@ export class MemoryBlobLog<Machine extends BlobMachine> {
 
   /** Sets or deletes a record, without a command. */
   set(key: string, value: Buffer | undefined): void {
-    const isPresent = this.#values.has(key)
-    if (value) this.#values.set(key, value)
-    else this.#values.delete(key)
+    const isPresent = this.values.has(key)
+    if (value) this.values.set(key, value)
+    else this.values.delete(key)
     if (value && !isPresent) this.keys.splice(this.#placeOf(key), 0, key)
     if (!value && isPresent) this.keys.splice(this.#placeOf(key), 1)
   }
@@ -90,7 +90,7 @@ export class MemoryBlobLog<Machine extends BlobMachine> {
 
   #find(key: Buffer): Buffer | undefined {
     this.#work.calls++
-    return this.#values.get(key.toString('latin1'))
+    return this.values.get(key.toString('latin1'))
   }
 
   #placeOf(key: string): number {

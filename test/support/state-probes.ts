@@ -320,6 +320,18 @@ export const PROBES: Record<(typeof STATE_KINDS)[number]['name'], Probe> = {
       )
     },
   },
+  'volumes and file systems, with their contents': {
+    sources: ['service volumes', 'service files'],
+    async create({ broker, headers }) {
+      const looks = []
+      for (const [path, body] of Object.entries({ volumes: '{"size":512}', files: '{}' })) {
+        const url = new URL(`/${path}/one`, broker.consoleUrl)
+        await fetch(url, { method: 'PUT', body, headers: { ...headers, 'content-type': 'application/json' } })
+        looks.push(async () => (await fetch(url, { headers })).ok)
+      }
+      return alike(...looks)
+    },
+  },
   'deleted buckets of the options': {
     async create({ broker }) {
       const s3 = new S3(broker.s3)

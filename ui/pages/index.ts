@@ -55,6 +55,14 @@ export const PAGES: Readonly<Record<string, PageDefinition>> = {
     load: () => import('./buckets/list.tsx'),
   },
   bucket: { under: 'buckets', identity: ['name'], load: () => import('./buckets/bucket.tsx') },
+  volumes: {
+    menu: { section: 'Data', title: 'Volumes', icon: 'volumes' },
+    load: async () => ({ default: (await import('./exports.tsx')).Volumes }),
+  },
+  files: {
+    menu: { section: 'Data', title: 'File systems', icon: 'folder' },
+    load: async () => ({ default: (await import('./exports.tsx')).FileSystems }),
+  },
   rebalances: {
     menu: { section: 'Insight', title: 'Rebalances', icon: 'rebalances' },
     identity: ['group'],

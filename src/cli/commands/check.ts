@@ -11,7 +11,7 @@ import { isLiveCopy } from '../../storage/directory/copied-directory.ts'
 import { requireIdentity } from '../../storage/directory/data-folder.ts'
 import { checkEngine } from '../../storage/directory/engine-check.ts'
 import { findEngine, findRemains } from '../../storage/directory/engine-kind.ts'
-import { findBrokenObjects } from '../bucket-check.ts'
+import { checkBlobLogs } from '../blob-check.ts'
 import { InputError } from '../failure.ts'
 import { printLines } from '../output/output.ts'
 import { ReadProgress } from '../output/read-progress.ts'
@@ -55,10 +55,11 @@ async function* lines(disk: Disk, dir: string, ownCommand: string): AsyncGenerat
     yield `${kind}: ${file} at ${position}: ${reason}`
     counts[kind]++
   }
-  let broken = 0
-  for await (const line of isEngine ? [] : findBrokenObjects(disk, new NodeClock(), dir)) {
+  let [broken, contradictions] = [0, 0]
+  for await (const line of isEngine ? [] : checkBlobLogs(disk, new NodeClock(), dir)) {
     yield `missing: ${line}`
-    broken++
+    if (line.startsWith('bucket ')) broken++
+    else contradictions++
   }
   const { damage, missing } = counts
   const isCopy = !isEngine && (await isLiveCopy(disk, dir, await requireIdentity(disk, dir)))
@@ -67,7 +68,9 @@ async function* lines(disk: Disk, dir: string, ownCommand: string): AsyncGenerat
   if (damage > 0) yield `${damage} damaged ${damage === 1 ? 'place' : 'places'} in ${dir}`
   if (broken > 0)
     yield `${broken} ${broken === 1 ? 'object' : 'objects'} in ${dir} cannot be read: put each again, or delete it`
-  if (damage + missing + broken === 0) yield `no damage in ${dir}`
+  if (contradictions > 0)
+    yield `volumes or file systems in ${dir} lack records: use another replica or a backup, or copy what can be read to a new one`
+  if (damage + missing + broken + contradictions === 0) yield `no damage in ${dir}`
   else process.exitCode = 1
   const tiered = isEngine ? [] : await tieredTopicsIn(new NodeDisk(), [dir])
   if (tiered.length > 0)

@@ -5,7 +5,7 @@ import { formatProperty } from '../../broker/settings/properties-file.ts'
 import { ClientSettings, type ConnectOptions, readFileOf } from '../connect/client-settings.ts'
 import { addressesIn, withSecurityOptions } from '../connect/cluster-options.ts'
 import { readNewPassword } from '../connect/passwords.ts'
-import { EVENT_BUS, REGISTRY, urlsIn } from '../connect/rest-servers.ts'
+import { EVENT_BUS, HTTP_PORT, REGISTRY, urlsIn } from '../connect/rest-servers.ts'
 import { UsageError } from '../failure.ts'
 import { printResult } from '../output/results.ts'
 import { pairLines, tableLines } from '../output/table.ts'
@@ -50,6 +50,7 @@ export function register(program: Command, terminal: Terminal): void {
       .option('-b, --brokers <list>', 'host:port, separated by commas')
       .option('--registry <url>', 'the schema registry of the cluster')
       .option('--events-url <url>', 'the event bus of the cluster')
+      .option('--http-url <url>', 'the HTTP port of a broker, for volumes and file systems')
       .option('--save-password', "save the user's password too, which is typed or on standard input")
       .option('--protected', 'let only --profile choose this profile, and no default')
       .option('--replace', 'replace the profile if it exists'),
@@ -93,7 +94,7 @@ async function createProfile(terminal: Terminal, name: string, options: CreateOp
   const brokers = settings.get('bootstrap.servers')
   if (!brokers) throw new UsageError('a profile needs the address of its cluster: name it with --brokers')
   addressesIn(brokers)
-  for (const server of [REGISTRY, EVENT_BUS]) {
+  for (const server of [REGISTRY, EVENT_BUS, HTTP_PORT]) {
     const urls = settings.get(server.setting)
     if (urls) urlsIn(urls, server)
   }

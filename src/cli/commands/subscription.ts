@@ -1,10 +1,12 @@
 /** `loggerhead subscription …`: manages the subscriptions with which the event bus pushes events to URLs. */
+
 import { type Command, Option } from 'commander'
 import { path } from '../../base/http-client/url-path.ts'
 import type { Attempt, SubscriptionView } from '../../services/bus/push/schemas.ts'
 import { isConfirmed } from '../confirm.ts'
-import { type BusClient, BusRefusal, connectBus, withBusOptions } from '../connect/bus-client.ts'
+import { type ApiClient, ApiRefusal, connectApi, withApiOptions } from '../connect/api-client.ts'
 import type { ClusterOptions } from '../connect/cluster-options.ts'
+import { EVENT_BUS } from '../connect/rest-servers.ts'
 import { InputError, UsageError } from '../failure.ts'
 import { printResult } from '../output/results.ts'
 import { recordsText } from '../output/table.ts'
@@ -51,20 +53,25 @@ export function register(program: Command, terminal: Terminal): void {
     withOptions = (command: Command) => command,
   ) => {
     const command = parent.command(verb).description(description).argument('<subscription>', 'its name')
-    withBusOptions(withOptions(command)).action(async (name: string, options: Run<Options>['options']) => {
-      if (name === '') throw new UsageError('the name of a subscription must not be empty')
-      const bus = await connectBus(options, terminal)
-      const send: Run['send'] = (method, below = '', body) =>
-        bus.send(method, path`/subscriptions/${name}/${below}`, body)
-      const print: Run['print'] = (result, ...lines) => printResult(terminal, options, result, () => lines)
-      await act({ name, options, terminal, send, print })
-    })
+    withApiOptions(withOptions(command), EVENT_BUS).action(
+      async (name: string, options: Run<Options>['options']) => {
+        if (name === '') throw new UsageError('the name of a subscription must not be empty')
+        const bus = await connectApi(EVENT_BUS, options, terminal)
+        const send: Run['send'] = (method, below = '', body) =>
+          bus.send(method, path`/subscriptions/${name}/${below}`, body)
+        const print: Run['print'] = (result, ...lines) => printResult(terminal, options, result, () => lines)
+        await act({ name, options, terminal, send, print })
+      },
+    )
   }
   add('create', 'create a subscription, and print the secret of its signatures', create, command =>
     withSpecOptions(command).option('--replace', 'replace its options if it exists; it keeps its position'),
   )
-  withBusOptions(parent.command('list').description('list the subscriptions with their backlogs')).action(
-    async (options: ClusterOptions) => list(await connectBus(options, terminal), terminal, options),
+  withApiOptions(
+    parent.command('list').description('list the subscriptions with their backlogs'),
+    EVENT_BUS,
+  ).action(async (options: ClusterOptions) =>
+    list(await connectApi(EVENT_BUS, options, terminal), terminal, options),
   )
   add('describe', 'show its options and its state, and why it waits', describe)
   add('attempts', 'show its last attempts, with the responses of the sink', showAttempts)
@@ -99,10 +106,10 @@ async function create(run: Run<SpecOptions & { replace?: boolean }>): Promise<vo
 }
 
 function unlessMissing(error: unknown): undefined {
-  if (!(error instanceof BusRefusal) || error.status !== 404) throw error
+  if (!(error instanceof ApiRefusal) || error.status !== 404) throw error
 }
 
-async function list(bus: BusClient, terminal: Terminal, options: ClusterOptions): Promise<void> {
+async function list(bus: ApiClient, terminal: Terminal, options: ClusterOptions): Promise<void> {
   const { subscriptions } = await bus.send<{ subscriptions: SubscriptionView[] }>('GET', '/subscriptions')
   await printResult(terminal, options, subscriptions, () => subscriptionTable(subscriptions))
 }

@@ -6,11 +6,13 @@
  * Names come from the cluster that the line would connect to. A broker has a second for each response, and
  * two seconds for all of them.
  */
+
 import type { Command } from 'commander'
 import { withinTime } from '../../base/clock.ts'
 import { listGroups } from '../../client/groups.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
 import { type ClusterOptions, type ConnectTerminal, clientLender } from '../connect/cluster-options.ts'
+import { EVENT_BUS, HTTP_PORT } from '../connect/rest-servers.ts'
 import { type Item, itemsOf, optionOf, translate, type Verbs } from '../habits/translate.ts'
 import { ProfileFolder } from '../profiles/profile-folder.ts'
 import { listTopics } from '../topic-names.ts'
@@ -117,10 +119,17 @@ async function namesOf(
       )
     }
     case 'subscription': {
-      const { connectBus } = await import('../connect/bus-client.ts')
-      const bus = await connectBus({ ...options, timeout: `${RESPONSE_MS / 1000}` }, terminal)
+      const { connectApi } = await import('../connect/api-client.ts')
+      const bus = await connectApi(EVENT_BUS, { ...options, timeout: `${RESPONSE_MS / 1000}` }, terminal)
       const { subscriptions } = await bus.send<{ subscriptions: { name: string }[] }>('GET', '/subscriptions')
       return subscriptions.map(({ name }) => name)
+    }
+    case 'volume':
+    case 'file-system': {
+      const { connectApi } = await import('../connect/api-client.ts')
+      const { listExports } = await import('../commands/exports.ts')
+      const api = await connectApi(HTTP_PORT, { ...options, timeout: `${RESPONSE_MS / 1000}` }, terminal)
+      return (await listExports(api, kind === 'volume' ? 'volumes' : 'files')).rows.map(({ name }) => name)
     }
     default:
       return []

@@ -7,7 +7,7 @@
  * 3. options such as `--brokers` and `--user`, and the variables LOGGERHEAD_USER, LOGGERHEAD_PASSWORD and
  *    LOGGERHEAD_TOKEN
  *
- * LOGGERHEAD_BROKERS, LOGGERHEAD_SCHEMA_REGISTRY and LOGGERHEAD_EVENTS_URL count more than the file of a
+ * LOGGERHEAD_BROKERS and the variables with the URLs of the other servers count more than the file of a
  * variable, and less than the file of an option.
  */
 import { readWhole } from '../../base/disk.ts'
@@ -21,6 +21,7 @@ export interface ConnectOptions {
   brokers?: string
   registry?: string
   eventsUrl?: string
+  httpUrl?: string
   profile?: string
   commandConfig?: string
   property?: readonly string[]
@@ -54,6 +55,7 @@ const otherNames: Readonly<Record<string, string>> = {
 
 export const REGISTRY_URL = 'schema.registry.url'
 export const EVENTS_URL = 'loggerhead.events.url'
+export const HTTP_URL = 'loggerhead.http.url'
 export const TOKEN_URL = 'sasl.oauthbearer.token.endpoint.url'
 
 const CREDENTIALS = ['sasl.username', 'sasl.password', 'sasl.tokenauth', 'sasl.token', 'sasl.unsecured.user']
@@ -111,7 +113,7 @@ export class ClientSettings {
 
   static async #load(file: ClientSetting | undefined, options: ConnectOptions, env: Variables) {
     const settings = new ClientSettings(options, Boolean(env.LOGGERHEAD_USER || env.LOGGERHEAD_TOKEN))
-    const { brokers, registry, eventsUrl, property = [], user, tlsCa, tlsCert, tlsKey } = options
+    const { brokers, registry, eventsUrl, httpUrl, property = [], user, tlsCa, tlsCert, tlsKey } = options
     if (!file && env.LOGGERHEAD_COMMAND_CONFIG)
       settings.#add(
         await readSettings({ text: env.LOGGERHEAD_COMMAND_CONFIG, origin: 'LOGGERHEAD_COMMAND_CONFIG' }),
@@ -120,6 +122,7 @@ export class ClientSettings {
       ['bootstrap.servers', env.LOGGERHEAD_BROKERS || undefined, 'LOGGERHEAD_BROKERS'],
       [REGISTRY_URL, env.LOGGERHEAD_SCHEMA_REGISTRY || undefined, 'LOGGERHEAD_SCHEMA_REGISTRY'],
       [EVENTS_URL, env.LOGGERHEAD_EVENTS_URL || undefined, 'LOGGERHEAD_EVENTS_URL'],
+      [HTTP_URL, env.LOGGERHEAD_HTTP_URL || undefined, 'LOGGERHEAD_HTTP_URL'],
     ])
     if (file) settings.#add(await readSettings(file))
     settings.#add(property.map(entryOf))
@@ -128,6 +131,7 @@ export class ClientSettings {
       ['bootstrap.servers', brokers, '--brokers'],
       [REGISTRY_URL, registry, '--registry'],
       [EVENTS_URL, eventsUrl, '--events-url'],
+      [HTTP_URL, httpUrl, '--http-url'],
       user === undefined
         ? ['sasl.username', env.LOGGERHEAD_USER || undefined, 'LOGGERHEAD_USER']
         : ['sasl.username', user, '--user'],

@@ -47,7 +47,7 @@ export async function restSettingsFor(
   const { env } = terminal
   const { origin } = (await chooseProfile(options, env)) ?? {}
   const namesOther =
-    (server === REGISTRY ? options.registry : options.eventsUrl) !== undefined ||
+    options[server.option] !== undefined ||
     options.property?.some(pair => pair.trim().startsWith(server.setting)) ||
     (origin === 'loggerhead profile use' && env[server.variable])
   return namesOther ? ClientSettings.load(options, env) : settingsFor(options, terminal)
@@ -123,8 +123,11 @@ export class RestClient {
         return { origin: url.origin, status, result: parseJson(String(body)) }
       } catch (error) {
         const { code = '' } = error as NodeJS.ErrnoException
-        if (urls.length === 1 || !NOT_CONNECTED.test(code))
-          throw unreachable(this.#server, url, error as Error)
+        if (urls.length > 1 && NOT_CONNECTED.test(code)) continue
+        const failure = unreachable(this.#server, url, error as Error)
+        if (method !== 'GET' && !NOT_CONNECTED.test(code) && !(error instanceof TlsError))
+          failure.message += '. The request may have taken effect'
+        throw failure
       }
     }
   }

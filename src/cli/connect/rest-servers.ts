@@ -1,17 +1,21 @@
 /** The servers that commands reach over HTTP, and the ways in which a user names each of them. */
 import type { Command } from 'commander'
 import { UsageError } from '../failure.ts'
-import { type ClientSetting, EVENTS_URL, REGISTRY_URL } from './client-settings.ts'
+import { type ClientSetting, EVENTS_URL, HTTP_URL, REGISTRY_URL } from './client-settings.ts'
 
 export interface RestServer {
   readonly title: string
   /** The title where the rest of a message leaves no doubt. */
   readonly shortTitle: string
   readonly flag: string
+  /** The field of the flag in the options. */
+  readonly option: 'registry' | 'eventsUrl' | 'httpUrl'
   readonly variable: string
   /** The setting in a profile. */
   readonly setting: string
   readonly defaultUrl: string
+  /** The start of all paths of its API. */
+  readonly prefix?: string
   /** The likely reason why nothing listens at the URL. */
   readonly hint?: string
 }
@@ -20,6 +24,7 @@ export const REGISTRY: RestServer = {
   title: 'schema registry',
   shortTitle: 'registry',
   flag: '--registry',
+  option: 'registry',
   variable: 'LOGGERHEAD_SCHEMA_REGISTRY',
   setting: REGISTRY_URL,
   defaultUrl: 'http://localhost:8081',
@@ -29,10 +34,23 @@ export const EVENT_BUS: RestServer = {
   title: 'event bus',
   shortTitle: 'event bus',
   flag: '--events-url',
+  option: 'eventsUrl',
   variable: 'LOGGERHEAD_EVENTS_URL',
   setting: EVENTS_URL,
   defaultUrl: 'http://localhost:8082',
+  prefix: '/events/v1',
   hint: 'it is off unless the broker starts with --dev or with loggerhead.events.listeners',
+}
+
+export const HTTP_PORT: RestServer = {
+  title: 'HTTP port of a broker',
+  shortTitle: 'HTTP port',
+  flag: '--http-url',
+  option: 'httpUrl',
+  variable: 'LOGGERHEAD_HTTP_URL',
+  setting: HTTP_URL,
+  defaultUrl: 'http://localhost:9644',
+  hint: 'a broker must run, and loggerhead.http.port must not be -1',
 }
 
 export function withUrlOption(command: Command, { flag, title, variable, defaultUrl }: RestServer): Command {

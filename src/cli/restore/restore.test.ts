@@ -209,7 +209,7 @@ test('the buckets of the object store are reported as lost', () =>
       const port = new PortClient(scene.cluster.simulation.network.host('127.0.0.1'), address)
       await port.fetch('PUT /uploads', '', { ':authority': 'broker-1:9000' })
       await loseAllDisks(scene)
-      expect((await restore(scene)).lost).toContain('the bucket uploads, with its objects')
+      expect((await restore(scene)).lost).toContain('the bucket uploads, with its contents')
     },
     { settings: { ...settings, 'loggerhead.s3.listeners': 'http://broker-1:9000' }, services: SERVICES },
   ))

@@ -21,7 +21,7 @@ import type { KafkaClient } from '../../client/kafka-client.ts'
 import { findOffsets, Place } from '../../client/offsets.ts'
 import { createTopics, settle } from '../../client/topics.ts'
 import { isTiered, MOUNT_SOURCE, RESTORE_SOURCE } from '../../cluster/metadata/tier-table.ts'
-import { objectStore } from '../../services/objects/definition.ts'
+import { findBlobLog } from '../../services/catalogue.ts'
 import { Archive } from '../../storage/remote/archive.ts'
 import { SCHEMAS_TOPIC } from '../../storage/remote/cluster-snapshot.ts'
 import { topicPrefix } from '../../storage/remote/names.ts'
@@ -291,12 +291,10 @@ function lossesOf(snapshot: Snapshot | undefined, isWhole: boolean): string[] {
   if (!snapshot)
     return ['group offsets, schemas, users and topics without tiering, because no snapshot was found']
   const changes = `changes to group offsets, schemas and topics since ${timeText(snapshot.timeMs)}`
-  const { prefix } = objectStore.blobLog
-  const internal = snapshot.internalTopics.flatMap(({ name }) =>
-    name.startsWith(prefix)
-      ? `the bucket ${name.slice(prefix.length)}, with its objects`
-      : (NOT_SAVED[name] ?? []),
-  )
+  const internal = snapshot.internalTopics.flatMap(({ name }) => {
+    const log = findBlobLog(name)
+    return log ? `the ${log.title}, with its contents` : (NOT_SAVED[name] ?? [])
+  })
   return isWhole
     ? [
         changes,

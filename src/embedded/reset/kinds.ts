@@ -43,6 +43,7 @@ export const STATE_KINDS = [
   kind('deleted topics of the options', replaceTopics, createMissingTopics),
   kind('buckets, with their configuration', replaceTopics, KEPT),
   kind('objects, uploads and undelivered notifications', replaceTopics, emptyBuckets),
+  kind('volumes and file systems, with their contents', replaceTopics, KEPT),
   kind('locks and retries of share groups', replaceTopics, finishQueues),
   kind('records', replaceTopics, emptyTopics),
   kind('end offsets', replaceTopics, KEPT),

@@ -1,7 +1,9 @@
 /** Calls every route of the table as those who must not get through. A new route needs no new test. */
+
 import * as v from 'valibot'
 import { expect, test } from 'vitest'
 import { type Caller, ConsoleScene } from '../../../test/support/console-scene.ts'
+import { createVolume } from '../../../test/support/export-scene.ts'
 import { commitOffsets } from '../../client/group-offsets.ts'
 import { SERVICES } from '../index.ts'
 import { open } from './console.ts'
@@ -20,6 +22,7 @@ const SECRET = 'hidden'
 const FOR_ALL_USERS: readonly string[] = [
   'GET /buckets',
   'GET /decision',
+  'GET /exports',
   'GET /faults',
   'GET /groups',
   'GET /mirrors',
@@ -83,6 +86,7 @@ function play(story: (scene: ConsoleScene) => Promise<void>, settings = {}) {
     'loggerhead.schemas.listeners': 'http://broker-1:8081',
     'loggerhead.events.listeners': 'http://broker-1:8082',
     'loggerhead.s3.listeners': 'http://broker-1:9000',
+    'loggerhead.volumes.listeners': 'nbd://broker-1:10809',
   }
   return ConsoleScene.play(story, {
     users: { nobody: [], newcomer: [], [SECRET]: ['READ TOPIC hidden'] },
@@ -94,6 +98,7 @@ function play(story: (scene: ConsoleScene) => Promise<void>, settings = {}) {
 async function addSecrets(scene: ConsoleScene): Promise<void> {
   const { client } = scene.cluster
   await scene.createTopic(SECRET)
+  await createVolume(scene.cluster, SECRET)
   await scene.produce(SECRET, [SECRET])
   await commitOffsets(client, SECRET, [{ topic: SECRET, partition: 0, offset: 1 }])
   await scene.call('POST /subject/versions', { subject: SECRET, schemaType: 'AVRO', schema: '"string"' })

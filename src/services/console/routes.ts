@@ -5,6 +5,7 @@ import { overviewRoutes } from './admin/overview.ts'
 import { resetRoutes } from './admin/resets.ts'
 import { topicRoutes } from './admin/topics.ts'
 import { bucketRoutes } from './buckets.ts'
+import { exportRoutes } from './exports.ts'
 import { faultRoutes } from './faults/faults.ts'
 import { keyRoutes } from './keys/keys.ts'
 import { storeRoutes } from './keys/store-state.ts'
@@ -31,6 +32,7 @@ export const ROUTES = {
   ...resetRoutes,
   ...configRoutes,
   ...bucketRoutes,
+  ...exportRoutes,
   ...keyRoutes,
   ...accessRoutes,
   ...clientRoutes,

@@ -13,6 +13,7 @@ export const files = {
     contents: 'file systems',
     clients: 'file systems',
   },
-  blobLog: { prefix: '__files.', featureLevel: FeatureLevel.EXPORTS },
+  httpPaths: () => /^\/files(?:\/|$)/,
+  blobLog: { prefix: '__files.', noun: 'file system', featureLevel: FeatureLevel.EXPORTS },
   load: () => import('./files.ts'),
 } satisfies ServiceDefinition

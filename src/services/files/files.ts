@@ -1,5 +1,7 @@
 /** Connects the parts of the file server. */
+import { serveOperators } from '../exports/api.ts'
 import type { Service, ServiceHost } from '../service.ts'
+import { fileSystemKind } from './kind.ts'
 import type { settings } from './settings.ts'
 import { type FileSystemMachine, fileSystemMachine } from './state/machine.ts'
 import { keepUp } from './upkeep.ts'
@@ -8,6 +10,7 @@ export const blobMachine = fileSystemMachine
 
 export async function open(host: ServiceHost<typeof settings>): Promise<Service<FileSystemMachine>> {
   return {
+    ...(await serveOperators(host, fileSystemKind)),
     leadBlobLog: leadership => keepUp(leadership, host.clock),
   }
 }

@@ -19,6 +19,6 @@ export const objectStore = {
     contents: 'S3',
     clients: 'objects',
   },
-  blobLog: { prefix: '__bucket.', featureLevel: FeatureLevel.OBJECTS },
+  blobLog: { prefix: '__bucket.', noun: 'bucket', featureLevel: FeatureLevel.OBJECTS },
   load: () => import('./objects.ts'),
 } satisfies ServiceDefinition

@@ -13,6 +13,7 @@ export const volumes = {
     contents: 'volumes',
     clients: 'volumes',
   },
-  blobLog: { prefix: '__volume.', featureLevel: FeatureLevel.EXPORTS },
+  httpPaths: () => /^\/volumes(?:\/|$)/,
+  blobLog: { prefix: '__volume.', noun: 'volume', featureLevel: FeatureLevel.EXPORTS },
   load: () => import('./volumes.ts'),
 } satisfies ServiceDefinition

@@ -1,7 +1,9 @@
 /** Connects the parts of the server of volumes. */
 import { hasLetter } from '../../blob-log/records.ts'
 import { type Job, keepRunning } from '../../blob-log/upkeep.ts'
+import { serveOperators } from '../exports/api.ts'
 import type { Service, ServiceHost } from '../service.ts'
+import { volumeKind } from './kind.ts'
 import { serveNbd } from './nbd/server.ts'
 import type { settings } from './settings.ts'
 import { type VolumeMachine, volumeMachine } from './state/machine.ts'
@@ -17,6 +19,7 @@ const sweeping: Job<VolumeMachine> = {
 export async function open(host: ServiceHost<typeof settings>): Promise<Service<VolumeMachine>> {
   return {
     ...serveNbd(host, await host.blobLogs<VolumeMachine>()),
+    ...(await serveOperators(host, volumeKind)),
     leadBlobLog: leadership => keepRunning(sweeping, leadership, host.clock),
   }
 }

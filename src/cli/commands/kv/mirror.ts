@@ -1,15 +1,17 @@
 /** `loggerhead kv mirror …`: manages the mirrors that copy keys into topics. They run in the event bus. */
+
 import { Command } from 'commander'
 import type { DescribedMirror } from '../../../services/bus/mirror/definition.ts'
-import { type BusClient, connectBus, withBusOptions } from '../../connect/bus-client.ts'
+import { type ApiClient, connectApi, withApiOptions } from '../../connect/api-client.ts'
 import type { ClusterOptions } from '../../connect/cluster-options.ts'
+import { EVENT_BUS } from '../../connect/rest-servers.ts'
 import { printResult } from '../../output/results.ts'
 import { pairLines, tableLines } from '../../output/table.ts'
 import type { Terminal } from '../../terminal.ts'
 
 type Options = ClusterOptions & { readonly prefix?: string; readonly topic?: string }
 /** Returns the result as JSON and as text. */
-type Action = (bus: BusClient, path: string, options: Options) => Promise<[object, string[]]>
+type Action = (bus: ApiClient, path: string, options: Options) => Promise<[object, string[]]>
 
 const examples = `
 Mirrors need the event bus: start the broker with --dev or with loggerhead.events.listeners.
@@ -27,10 +29,10 @@ export function addMirrorCommands(kv: Command, terminal: Terminal): void {
     .addHelpText('after', examples)
   kv.addCommand(mirror)
   const add = (command: Command, act: Action) =>
-    withBusOptions(command).action(async () => {
+    withApiOptions(command, EVENT_BUS).action(async () => {
       const options = command.opts<Options>()
       const path = ['/mirrors', ...command.args.map(encodeURIComponent)].join('/')
-      const [result, lines] = await act(await connectBus(options, terminal), path, options)
+      const [result, lines] = await act(await connectApi(EVENT_BUS, options, terminal), path, options)
       await printResult(terminal, options, result, () => lines)
     })
   const named = (name: string, description: string) =>

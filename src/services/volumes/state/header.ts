@@ -17,7 +17,7 @@ export const BLOCK_BYTES = 4_096
 /** A block's number has five bytes. */
 export const VOLUME_BYTES_MAX = 2 ** 50
 
-const HEADER = Buffer.from('h')
+export const HEADER = Buffer.from('h')
 
 export interface Header {
   /** In bytes, a multiple of 512. */

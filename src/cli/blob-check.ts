@@ -1,9 +1,9 @@
 /**
- * Finds the objects that lack chunks, in the buckets of a data folder whose broker is not running. A forced
+ * Checks the buckets, volumes and file systems of a data folder whose broker is not running. A forced
  * recovery, or a copy of a running broker, can leave a log without some of its records.
  *
  * It reads only the logs, because the next start may rebuild the broker's index. Its own index is an engine
- * in a temporary folder, so the memory does not grow with a bucket.
+ * in a temporary folder, so the memory does not grow with a log.
  */
 import type { Clock } from '../base/clock.ts'
 import { CorruptionError, type Disk } from '../base/disk.ts'
@@ -12,23 +12,33 @@ import { temporaryFolder } from '../base/node/terminal/temporary-folder.ts'
 import { hasLetter, parseJson, rangeOf } from '../blob-log/records.ts'
 import { readRecords } from '../protocol/record.ts'
 import { isControl } from '../protocol/record-batch.ts'
-import { objectStore } from '../services/objects/definition.ts'
+import { findBlobLog } from '../services/catalogue.ts'
+import { checkFileSystem } from '../services/files/check.ts'
 import { chunkKey, idKey, nameOf } from '../services/objects/state/keys.ts'
 import { extentsOf } from '../services/objects/state/manifest.ts'
 import { type Content, chunkCountOf, type Version, versionIdOf } from '../services/objects/state/model.ts'
+import { checkVolume } from '../services/volumes/check.ts'
+import { HEADER } from '../services/volumes/state/header.ts'
 import { openEngine } from '../storage/directory/engine-folder.ts'
-import { type KeyValueEngine, NO_VALUE, type Operation } from '../storage/engine.ts'
+import type { KeyValueEngine, Operation } from '../storage/engine.ts'
 import { parseFolderName, parseSegmentName } from '../storage/log/segment-names.ts'
 import { batchesOf } from './dump/log-dump.ts'
 
 const ENGINE_MEMORY_BYTES = 32 << 20
 
-/** Yields one line for each version of an object that a client cannot read. */
-export async function* findBrokenObjects(disk: Disk, clock: Clock, root: string): AsyncGenerator<string> {
-  const { prefix } = objectStore.blobLog
+/** The check of each kind of blob log, by the name of its service. */
+const CHECKS: Readonly<Record<string, (index: KeyValueEngine) => AsyncGenerator<string>>> = {
+  objects: checkBucket,
+  volumes: index => withHeader(index, checkVolume),
+  files: index => withHeader(index, checkFileSystem),
+}
+
+/** Yields one line for each contradiction, such as a version of an object that a client cannot read. */
+export async function* checkBlobLogs(disk: Disk, clock: Clock, root: string): AsyncGenerator<string> {
   for (const name of (await disk.list(root)).sort()) {
-    const { topic, stage } = parseFolderName(name) ?? {}
-    if (stage !== 'live' || !topic?.startsWith(prefix)) continue
+    const { topic = '', stage } = parseFolderName(name) ?? {}
+    const log = findBlobLog(topic)
+    if (stage !== 'live' || !log) continue
     const place = { disk: new NodeDisk(), clock, folder: temporaryFolder('loggerhead-check-') }
     const index = await openEngine('lsm', { ...place, memoryBytes: ENGINE_MEMORY_BYTES })
     try {
@@ -36,7 +46,7 @@ export async function* findBrokenObjects(disk: Disk, clock: Clock, root: string)
       await replay(disk, `${root}/${name}`, index).catch(error => {
         if (!(error instanceof CorruptionError)) throw error
       })
-      for await (const line of brokenIn(index)) yield `bucket ${topic.slice(prefix.length)}: ${line}`
+      for await (const line of CHECKS[log.service]!(index)) yield `${log.title}: ${line}`
     } finally {
       await index.close()
       await place.disk.removeDirectory(place.folder)
@@ -44,7 +54,7 @@ export async function* findBrokenObjects(disk: Disk, clock: Clock, root: string)
   }
 }
 
-/** Writes the last value of each key into the index, and of a chunk only that it exists. */
+/** Writes the last value of each key into the index, and of a data record only its size. */
 async function replay(disk: Disk, folder: string, index: KeyValueEngine): Promise<void> {
   for (const name of (await disk.list(folder)).sort()) {
     const { suffix, stage } = parseSegmentName(name) ?? {}
@@ -61,10 +71,20 @@ async function replay(disk: Disk, folder: string, index: KeyValueEngine): Promis
 }
 
 function operationOf(key: Buffer, value: Buffer | null): Operation {
-  return value ? { type: 'put', key, value: hasLetter(key, 'd') ? NO_VALUE : value } : { type: 'delete', key }
+  if (!value) return { type: 'delete', key }
+  if (!hasLetter(key, 'd')) return { type: 'put', key, value }
+  const size = Buffer.allocUnsafe(4)
+  size.writeUInt32BE(value.length)
+  return { type: 'put', key, value: size }
 }
 
-async function* brokenIn(index: KeyValueEngine): AsyncGenerator<string> {
+/** A creation that was cut off leaves a log without any record, which is no damage. */
+async function* withHeader(index: KeyValueEngine, check: (typeof CHECKS)[string]): AsyncGenerator<string> {
+  if (await index.get(HEADER)) return yield* check(index)
+  for await (const _ of index.scan({}, { limit: 1 })) yield 'its header is missing'
+}
+
+async function* checkBucket(index: KeyValueEngine): AsyncGenerator<string> {
   for (const letter of ['c', 'v'] as const)
     for await (const { key, value } of index.scan(rangeOf(letter))) {
       const version = parseJson<Version>(value)

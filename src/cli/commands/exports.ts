@@ -1,0 +1,168 @@
+/** The parts that `loggerhead volume` and `loggerhead files` share. The kind of export is data. */
+import type { Command } from 'commander'
+import { path } from '../../base/http-client/url-path.ts'
+import type { ExportRow, ExportView } from '../../services/export-access.ts'
+import type { ExportRule } from '../../services/exports/rules.ts'
+import { isConfirmed } from '../confirm.ts'
+import { type ApiClient, connectApi, withApiOptions } from '../connect/api-client.ts'
+import type { ClusterOptions } from '../connect/cluster-options.ts'
+import { HTTP_PORT } from '../connect/rest-servers.ts'
+import { UsageError } from '../failure.ts'
+import { printResult } from '../output/results.ts'
+import { bytesText, type Cell, pairLines, tableLines, timeText } from '../output/table.ts'
+import { collect } from '../repeated.ts'
+import type { Terminal } from '../terminal.ts'
+
+export interface Kind {
+  readonly noun: 'volume' | 'file system'
+  /** The first segment of its paths. */
+  readonly service: 'volumes' | 'files'
+  /** The form of one line of an address list. */
+  readonly rule: string
+  /** The facts that `list` and `describe` show, by their heading. */
+  readonly columns: Readonly<Record<string, (view: ExportView) => Cell>>
+}
+
+/** The options of all commands on an export. Each command has only some of them. */
+interface Options extends ClusterOptions, Partial<Record<'yes' | 'force', boolean>> {
+  readonly size?: string
+  readonly quota?: string
+  readonly allow?: readonly string[]
+}
+
+/** One run of a command on an export. */
+export interface Run {
+  readonly name: string
+  /** The argument after the name. */
+  readonly argument: string
+  readonly options: Options
+  readonly api: ApiClient
+  /** Sends a request to the export, or to one of its changes. */
+  send<Result = ExportView>(method: string, change?: string, body?: object): Promise<Result>
+  print(result: unknown, ...lines: string[]): Promise<void>
+  /** Runs a change, and prints what is `done`. */
+  change(command: string, input: object, done: string): Promise<void>
+  /** Returns whether a loss is accepted. Only a person is asked. */
+  accepts(loss: string, question: string): Promise<boolean>
+}
+
+/** Returns a function that adds a command on one export, and the commands that both kinds have. */
+export function commandsFor(parent: Command, kind: Kind, terminal: Terminal) {
+  const { noun, service } = kind
+  const add = (usage: string, description: string, act: (run: Run) => Promise<void>) => {
+    const [verb, ...rest] = usage.split(' ')
+    const command = parent.command([verb, `<${noun.replace(' ', '-')}>`, ...rest].join(' '))
+    return withApiOptions(command.description(description), HTTP_PORT).action(async () =>
+      act(await runOf(command, kind, terminal)),
+    )
+  }
+  const withRules = (command: Command, more = '') =>
+    command.option(`--allow <${kind.rule}>`, `addresses that may use it; may be repeated${more}`, collect, [])
+  const addShared = () => {
+    withApiOptions(parent.command('list').description(`list the ${noun}s`), HTTP_PORT).action(
+      async (options: ClusterOptions) => {
+        const { rows } = await listExports(await connectApi(HTTP_PORT, options, terminal), service)
+        await printResult(terminal, options, rows, () => listLines(kind, rows))
+      },
+    )
+    add(
+      'describe',
+      'show its state, its address list, and the command for Linux',
+      async ({ send, print }) => {
+        const view = await send('GET')
+        await print(view, ...describeLines(kind, view))
+      },
+    )
+    withRules(add('allow', 'replace its address list', allow))
+  }
+  const addDelete = () =>
+    add('delete', 'delete it with all its data; on a terminal, ask first', async run => {
+      if (!(await run.accepts(`the data of ${run.name} cannot be restored`, `Delete the ${noun}?`))) return
+      await run.send('DELETE')
+      await run.print({ name: run.name }, `${noun} ${run.name} is deleted`)
+    })
+      .option('--force', 'delete it although it is in use, or has no leader')
+      .option('--yes', 'do not ask')
+  return { add, withRules, addShared, addDelete }
+}
+
+async function runOf(command: Command, { noun, service }: Kind, terminal: Terminal): Promise<Run> {
+  const [[name = '', argument = ''], options] = [command.args, command.opts<Options>()]
+  if (name === '') throw new UsageError(`the name of a ${noun} must not be empty`)
+  const api = await connectApi(HTTP_PORT, options, terminal)
+  const send: Run['send'] = (method, change = '', body) =>
+    api.send(method, path`/${service}/${name}/${change}?force=${String(options.force ?? false)}`, body)
+  const print: Run['print'] = (result, ...lines) => printResult(terminal, options, result, () => lines)
+  return {
+    ...{ name, argument, options, api, send, print },
+    change: async (change, input, done) =>
+      print(await send('POST', change, input), `${noun} ${name} ${done}`),
+    accepts: async (loss, question) => !terminal.isTyped || isConfirmed(terminal, options, [loss], question),
+  }
+}
+
+async function allow({ options, change }: Run): Promise<void> {
+  const rules = rulesOf(options)
+  if (!rules) throw new UsageError('name the addresses with --allow, such as --allow 10.0.0.0/24')
+  await change('configure', { rules }, 'has a new address list')
+}
+
+/** Returns all exports of a kind, and the size of the broker's disks if the user may know it. */
+export async function listExports(api: ApiClient, service: Kind['service']) {
+  for (const rows: ExportRow[] = []; ; ) {
+    type Page = { rows: ExportRow[]; isTruncated: boolean; diskBytes?: number }
+    const page = await api.send<Page>('GET', `/${service}?after=${rows.at(-1)?.name ?? ''}`)
+    rows.push(...page.rows)
+    if (!page.isTruncated) return { rows, diskBytes: page.diskBytes }
+  }
+}
+
+/** Parses the values of `--allow`. Returns undefined without any. The broker checks the ranges. */
+export function rulesOf({ allow = [] }: Options): ExportRule[] | undefined {
+  const rules = allow.map(text => {
+    const [, range, flags] = /^(.*?)((?::ro|:root)*)$/s.exec(text) as unknown as [string, string, string]
+    const has = (flag: string) => flags.split(':').includes(flag)
+    return { range, ...(has('ro') && { isReadOnly: true }), ...(has('root') && { trustsRoot: true }) }
+  })
+  return rules.length > 0 ? rules : undefined
+}
+
+/** Parses a size such as `20G`. All units are binary. */
+export function parseSize(text: string, what: string): number {
+  const [, digits, unit = ''] = /^(\d+(?:\.\d+)?)(?:([KMGTP])i?)?B?$/i.exec(text) ?? []
+  const bytes = Number(digits) * 1024 ** (unit ? 'KMGTP'.indexOf(unit.toUpperCase()) + 1 : 0)
+  if (!Number.isSafeInteger(bytes))
+    throw new UsageError(`${what} ${text}: must be a whole number of bytes, such as 4096, 512M or 20G`)
+  return bytes
+}
+
+function columnsOf(kind: Kind): [string, (view: ExportView) => Cell][] {
+  return [...Object.entries(kind.columns), ['on disk', view => bytesText(view.logBytes)]]
+}
+
+function listLines(kind: Kind, rows: readonly ExportRow[]): string[] {
+  const columns = columnsOf(kind)
+  const headings = ['name', ...columns.map(([heading]) => heading)].map(text => text.toUpperCase())
+  const cells = rows.map(row => [
+    row.name,
+    ...columns.map(([, cell]) => (row.problem ? undefined : cell(row as ExportView))),
+  ])
+  const problems = rows.flatMap(({ name, problem }) => (problem ? `${name}: ${problem}` : []))
+  return [...tableLines(headings, cells), ...problems]
+}
+
+function describeLines(kind: Kind, view: ExportView): string[] {
+  const { name, rules, fenced = [], snapshots = [], command } = view
+  const list = rules.map(
+    rule => rule.range + (rule.isReadOnly ? ':ro' : '') + (rule.trustsRoot ? ':root' : ''),
+  )
+  const lines = pairLines([
+    ['name', name],
+    ...columnsOf(kind).map(([heading, cell]) => [heading, cell(view)] as const),
+    ...(fenced.length > 0 ? [['fenced', { alert: fenced.join(' ') }] as const] : []),
+    ['allows', list.join(' ')],
+    ['command', command],
+  ])
+  const rows = snapshots.map(one => [one.name, bytesText(one.size), timeText(one.createdMs)])
+  return rows.length > 0 ? [...lines, '', ...tableLines(['SNAPSHOT', 'SIZE', 'CREATED'], rows)] : lines
+}

@@ -1,0 +1,58 @@
+/** `loggerhead files …`: manages the shared folders that Linux mounts over NFS. */
+import type { Command } from 'commander'
+import { bytesText } from '../output/table.ts'
+import type { Terminal } from '../terminal.ts'
+import { commandsFor, type Kind, parseSize, type Run, rulesOf } from './exports.ts'
+
+const FILE_SYSTEMS: Kind = {
+  noun: 'file system',
+  service: 'files',
+  rule: 'range[:ro][:root]',
+  columns: {
+    quota: ({ size }) => (size === undefined ? undefined : bytesText(size)),
+    used: view => bytesText(view.usedBytes!),
+    inodes: view => view.inodes,
+  },
+}
+
+const examples = `
+File systems need a listener: start the broker with --set loggerhead.files.listeners=nfs://localhost:2049.
+
+Examples:
+  loggerhead files create uploads --allow 10.0.0.0/24 --allow 10.0.1.7:ro
+  loggerhead files mount-command uploads             print the command that mounts it
+  loggerhead files allow uploads --allow 10.0.0.5:root   only this address, whose root keeps its rights
+  loggerhead files resize uploads 50G                set its quota`
+
+export function register(program: Command, terminal: Terminal): void {
+  const parent = program
+    .command('files')
+    .description('manage shared folders that Linux mounts over NFS')
+    .addHelpText('after', examples)
+  const { add, withRules, addShared, addDelete } = commandsFor(parent, FILE_SYSTEMS, terminal)
+  const creating = add('create', 'create a file system, in whose root every user may write', create)
+  withRules(creating, " (default: the broker's machine)").option(
+    '--quota <size>',
+    'the most that it may hold',
+  )
+  addShared()
+  add('resize <quota>', 'set the most that it may hold, such as 50G, or none', ({ argument, change }) => {
+    const quotaBytes = argument === 'none' ? null : parseSize(argument, 'the quota')
+    return change(
+      'configure',
+      { quotaBytes },
+      quotaBytes === null ? 'has no quota' : `may hold ${bytesText(quotaBytes)}`,
+    )
+  })
+  add('mount-command', 'print the command that mounts it at /mnt', async ({ send, print }) => {
+    const { command } = await send('GET')
+    await print({ command }, command)
+  })
+  addDelete()
+}
+
+async function create({ name, options, send, print }: Run): Promise<void> {
+  const quotaBytes = options.quota === undefined ? undefined : parseSize(options.quota, '--quota')
+  await send('PUT', '', { quotaBytes, rules: rulesOf(options) })
+  await print({ name }, `file system ${name} is created`)
+}

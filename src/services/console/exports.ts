@@ -1,0 +1,17 @@
+/** The route for volumes and file systems. It asks their service as the caller, so that checks all rights. */
+import * as v from 'valibot'
+import { LISTING, pageOf } from './listing.ts'
+import { route } from './route.ts'
+
+export const exportRoutes = {
+  'GET /exports': route({
+    summary: 'Lists the volumes (`nbd`) or the file systems (`nfs`) that the caller may see.',
+    input: v.strictObject({ port: v.picklist(['nbd', 'nfs']), ...LISTING }),
+    right: 'delegated',
+    async serve({ port, ...listing }, { host, principal, request }) {
+      const exports = await host.exports(port, principal, request)
+      const { rows, total } = pageOf(await exports.names(), listing, name => name)
+      return { rows: await Promise.all(rows.map(name => exports.summarize(name))), total }
+    },
+  }),
+}

@@ -1,0 +1,34 @@
+/**
+ * Defines what operators see of volumes and file systems, in the JSON API and through `ServiceHost.exports`.
+ * The console must not import their services.
+ */
+import type { BlobUsage } from '../blob-log/blob-log.ts'
+import type { ExportRule } from './exports/rules.ts'
+
+/** The facts that the state machine knows. Each kind has some of them. */
+export interface ExportState {
+  readonly rules: readonly ExportRule[]
+  /** The size of a volume, or the quota of a file system, in bytes. */
+  readonly size?: number | undefined
+  readonly holder?: { readonly name: string; readonly hasLease: boolean } | undefined
+  readonly fenced?: readonly string[]
+  readonly snapshots?: readonly { readonly name: string; readonly size: number; readonly createdMs: number }[]
+  readonly usedBytes?: number
+  readonly inodes?: number
+}
+
+export interface ExportView extends ExportState, BlobUsage {
+  readonly name: string
+  /** The command with which Linux attaches or mounts it through the broker that was asked. */
+  readonly command: string
+}
+
+/** A line of a list. One that has no leader, or whose creation was cut off, has only a `problem`. */
+export type ExportRow = Partial<ExportView> & { readonly name: string; readonly problem?: string }
+
+export interface ExportAccess {
+  /** Returns the names that the caller may see, in their order. */
+  names(): Promise<string[]>
+  /** Returns within two seconds. */
+  summarize(name: string): Promise<ExportRow>
+}

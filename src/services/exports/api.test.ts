@@ -1,0 +1,105 @@
+/** @module-tag system */
+import { expect, test } from 'vitest'
+import { CONSOLE_PORT, type ConsoleScene } from '../../../test/support/console-scene.ts'
+import { basicLogin } from '../../../test/support/console-users.ts'
+import { createVolume, playExports } from '../../../test/support/export-scene.ts'
+import { ipPrefixOf } from '../../base/ip-address.ts'
+
+const SIZE = { size: 1 << 20 }
+
+/** Returns a function that sends a request to a broker, and returns the status and the fields of the body. */
+function callerOf({ cluster }: ConsoleScene, headers: object = {}, nodeId = 1) {
+  return async (line: string, input?: object) => {
+    const all = { 'content-type': 'application/json', ...headers }
+    const { status, body } = await cluster
+      .portOf(nodeId, CONSOLE_PORT)
+      .fetch(line, JSON.stringify(input), all)
+    return { status, ...(body.at(0) === 0x7b && JSON.parse(String(body))) }
+  }
+}
+
+test('each operation needs its rights, and an address list those to read and write', () => {
+  const rights = ['CREATE', 'DELETE', 'DESCRIBE', 'ALTER', 'READ', 'WRITE']
+  const rules = (all: string[]) => all.map(right => `${right} TOPIC __volume.db` as `READ TOPIC ${string}`)
+  // The other rights imply DESCRIBE.
+  const users = Object.fromEntries(
+    rights.map(lack => [lack, lack === 'DESCRIBE' ? [] : rules(rights.filter(right => right !== lack))]),
+  )
+  const story = async (scene: ConsoleScene) => {
+    const as = (user: string) => callerOf(scene, { authorization: basicLogin(user) })
+    for (const [line, input, needed] of [
+      ['PUT /volumes/db', SIZE, 'CREATE READ WRITE'],
+      ['GET /volumes/db', undefined, 'DESCRIBE'],
+      ['POST /volumes/db/configure', SIZE, 'ALTER'],
+      ['POST /volumes/db/configure', { rules: [] }, 'ALTER READ WRITE'],
+      ['POST /volumes/db/snapshot', { name: 'a' }, 'ALTER'],
+      ['POST /volumes/db/rollback', { name: 'a' }, 'ALTER WRITE DELETE'],
+      ['POST /volumes/db/deleteSnapshot', { name: 'a' }, 'ALTER DELETE'],
+      ['POST /volumes/db/release', {}, 'ALTER'],
+      ['DELETE /volumes/db', undefined, 'DELETE'],
+    ] as const) {
+      for (const right of needed.split(' '))
+        expect((await as(right)(line, input)).message, line).toContain(`needs the right ${right}`)
+      expect((await as('DESCRIBE')('GET /volumes')).rows).toEqual([])
+      expect(
+        (await as(rights.find(one => !needed.includes(one) && one !== 'DESCRIBE')!)(line, input)).status,
+      ).toBe(200)
+    }
+    expect((await callerOf(scene)('GET /volumes')).status).toBe(401)
+    const ofPage = { authorization: basicLogin('admin'), 'sec-fetch-site': 'cross-site' }
+    expect((await callerOf(scene, ofPage)('PUT /volumes/db', SIZE)).status).toBe(403)
+    expect((await as('admin')('POST /volumes/db/write', {})).message).toContain('there is no change write')
+  }
+  return playExports(story, { users })
+})
+
+test('one of two creations wins, and one that was cut off can be repeated or deleted', () =>
+  playExports(
+    async scene => {
+      const call = callerOf(scene)
+      const racing = [1, 2].map(nodeId =>
+        callerOf(scene, {}, nodeId)('PUT /volumes/db', { size: nodeId << 20 }),
+      )
+      const statuses = (await Promise.all(racing)).map(({ status }) => status)
+      expect(statuses.toSorted()).toEqual([200, 409])
+      expect((await call('GET /volumes/db')).size).toBe((statuses.indexOf(200) + 1) << 20)
+      const logs = await scene.cluster.served.get(1)!.blobLogs('volumes')
+      for (const name of ['x', 'y']) await logs.create(name)
+      expect((await call('GET /volumes?after=db')).rows[0].problem).toContain('has not finished')
+      expect((await call('PUT /volumes/x', SIZE)).status).toBe(200)
+      expect((await call('DELETE /volumes/y')).status).toBe(200)
+      expect((await call('GET /volumes')).rows).toMatchObject([{ name: 'db' }, { name: 'x', ...SIZE }])
+    },
+    { brokers: 3 },
+  ))
+
+test('a volume with a living holder is deleted only by force', () =>
+  playExports(async scene => {
+    const call = callerOf(scene)
+    const volume = await createVolume(scene.cluster, 'db')
+    const holder = { holder: 'host-a', address: ipPrefixOf('10.0.0.1')! }
+    await volume.write('attach', { ...holder, connection: (await volume.write('open', holder)).connection! })
+    expect(await scene.cluster.brokers.get(1)!.metrics()).toMatch(
+      /^loggerhead_volumes_live_bytes\{name="db"\} [1-9]/m,
+    )
+    expect(await call('DELETE /volumes/db')).toMatchObject({ status: 409, error: 'InUse' })
+    expect((await call('DELETE /volumes/db?force=true')).status).toBe(200)
+    expect((await call('GET /volumes/db')).status).toBe(404)
+  }))
+
+test('without a majority, a snapshot has an unknown outcome, and the list still answers', () =>
+  playExports(
+    async scene => {
+      const { cluster } = scene
+      await createVolume(cluster, 'db')
+      const leader = cluster.leadersOf('__volume.db', 1)[0]!
+      const call = callerOf(scene, {}, leader)
+      for (const nodeId of cluster.nodes) if (nodeId !== leader) cluster.hosts.get(nodeId)!.kill()
+      expect((await call('POST /volumes/db/snapshot', { name: 'a' })).error).toBe('OUTCOME_UNKNOWN')
+      const start = cluster.simulation.schedule.now
+      expect((await call('GET /volumes')).rows).toEqual([{ name: 'db', problem: expect.any(String) }])
+      expect(cluster.simulation.schedule.now - start).toBeLessThan(5_000)
+      expect((await call('DELETE /volumes/db')).status).toBe(503)
+    },
+    { brokers: 3 },
+  ))

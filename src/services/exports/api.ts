@@ -1,0 +1,80 @@
+/**
+ * Serves the operators of one kind of exports: a JSON API on `loggerhead.http.port`, the console, and metrics.
+ * docs/reference/cli.md lists the routes. That port keeps the pages of other web sites away.
+ */
+import type { HttpRequest, HttpResponse } from '../../base/http.ts'
+import { type BlobMachine, Refusal } from '../../blob-log/blob-log.ts'
+import { refusal, responseToFailure } from '../api/failure.ts'
+import { readJson } from '../api/input.ts'
+import { onCluster } from '../api/rights.ts'
+import { json, routeFinder } from '../router.ts'
+import type { Service, ServiceHost } from '../service.ts'
+import { type ExportContext, type ExportKind, Operator } from './operator.ts'
+
+/** The exports in one response. Each costs two calls to its leader. */
+const PAGE_ROWS = 100
+
+interface Call {
+  readonly name: string
+  readonly change: string
+  readonly query: URLSearchParams
+  body(): Promise<unknown>
+  diskBytes(): Promise<number | undefined>
+}
+
+const findRoute = routeFinder<(operator: Operator, call: Call) => Promise<object>>({
+  async 'GET /:kind'(operator, { query, diskBytes }) {
+    const names = (await operator.names()).filter(name => name > (query.get('after') ?? ''))
+    const rows = await Promise.all(names.slice(0, PAGE_ROWS).map(name => operator.summarize(name)))
+    return { rows, isTruncated: names.length > PAGE_ROWS, diskBytes: await diskBytes() }
+  },
+  'PUT /:kind/:name': async (operator, { name, body }) => operator.create(name, await body()),
+  'GET /:kind/:name': (operator, { name }) => operator.describe(name),
+  'DELETE /:kind/:name': (operator, { name, query }) => operator.delete(name, query.get('force') === 'true'),
+  'POST /:kind/:name/:change': async (operator, { name, change, body }) =>
+    operator.change(name, change, await body()),
+})
+
+export async function serveOperators<Machine extends BlobMachine>(
+  host: ServiceHost,
+  kind: ExportKind<Machine>,
+): Promise<Required<Pick<Service, 'http' | 'exportsFor'>>> {
+  const context = { host, kind, logs: await host.blobLogs() } as ExportContext
+  const sizes = (field: 'logBytes' | 'liveBytes') => () =>
+    Array.from(context.logs.usages(), usage => ({ labels: { name: usage.name }, value: usage[field] }))
+  const log = `Size of the log of a ${kind.noun} on this broker.`
+  host.metrics.gauge(`loggerhead_${host.name}_log_bytes`, log, sizes('logBytes'))
+  const live = `Size of the records of a ${kind.noun} that are still needed. The rest of its log is garbage.`
+  host.metrics.gauge(`loggerhead_${host.name}_live_bytes`, live, sizes('liveBytes'))
+  return {
+    exportsFor: (principal, request) => new Operator(context, principal, request),
+    http: request =>
+      respond(context, request).catch(error => {
+        if (request.signal.aborted) throw error
+        if (!(error instanceof Refusal)) return responseToFailure(error, host)
+        const status = error.code.startsWith('NoSuch') ? 404 : error.code === 'Invalid' ? 400 : 409
+        return json(status, { error: error.code, message: error.message })
+      }),
+  }
+}
+
+async function respond(context: ExportContext, request: HttpRequest): Promise<HttpResponse> {
+  const { host } = context
+  const path = request.url.split('?', 1)[0]!
+  const found = findRoute(request.method, path.split('/'))
+  if (!('handler' in found)) throw refusal(404, 'NOT_FOUND', `there is no route ${request.method} ${path}`)
+  const principal = await host.authenticate(request)
+  const output = await found.handler(new Operator(context, principal, request), {
+    name: found.parameters.name!,
+    change: found.parameters.change!,
+    query: new URLSearchParams(request.url.slice(path.length)),
+    body: () => readJson(request, host.turnBudget),
+    async diskBytes() {
+      if (!host.allows(principal, onCluster().operation, onCluster().resource)) return undefined
+      const answer = await host.insight.ask(host.membership.nodeId, 'summary', {})
+      if (answer.silence) return undefined
+      return answer.value.disks.reduce((sum, { totalBytes }) => sum + totalBytes, 0) || undefined
+    },
+  })
+  return json(200, output)
+}

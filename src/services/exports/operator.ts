@@ -1,0 +1,192 @@
+/**
+ * Creates, describes, changes and deletes the exports of one kind, with the rights of one caller.
+ *
+ * Invariants:
+ * - A creation is a topic and then the command `initialize`, which only one caller can win. So it can be
+ *   repeated after it was cut off.
+ * - An address list opens the data to its addresses. Only a caller who may read and write can set one.
+ * - A change whose outcome is unknown never looks like one that has failed.
+ */
+import * as v from 'valibot'
+import { withinTime } from '../../base/clock.ts'
+import type { HttpRequest } from '../../base/http.ts'
+import { ipPrefixOf } from '../../base/ip-address.ts'
+import { type BlobLog, type BlobLogs, type BlobMachine, Refusal } from '../../blob-log/blob-log.ts'
+import { KafkaError } from '../../protocol/errors.ts'
+import { Operation } from '../../security/acl.ts'
+import type { Principal } from '../../security/authorizer.ts'
+import { failureOf, refusal } from '../api/failure.ts'
+import { checkInput } from '../api/input.ts'
+import { lackTextOf, onTopic } from '../api/rights.ts'
+import type { Endpoint } from '../endpoints.ts'
+import type { ExportAccess, ExportRow, ExportState, ExportView } from '../export-access.ts'
+import type { ServiceHost } from '../service.ts'
+import { isName, NAME_LENGTH_MAX } from './names.ts'
+import { RULES_MAX } from './rules.ts'
+
+const LIST_WAIT_MS = 2_000
+/** The errors after which a command has certainly not run. */
+const NOT_DONE = new Set(['LEADER_NOT_AVAILABLE', 'NOT_ENOUGH_REPLICAS', 'UNKNOWN_TOPIC_ID'])
+
+const NAME_RULE = `up to ${NAME_LENGTH_MAX} letters, digits, ., _ and -, and begins with a letter or a digit`
+export const nameSchema = v.pipe(
+  v.string(),
+  v.check(
+    text => isName(text),
+    ({ input }) => `'${input}' is no name: one has ${NAME_RULE}`,
+  ),
+)
+const range = v.pipe(
+  v.string(),
+  v.check(
+    text => text.length < 64 && ipPrefixOf(text) !== undefined,
+    ({ input }) => `'${input}' is no IP address, and no range such as 10.0.0.0/24`,
+  ),
+)
+const flag = v.exactOptional(v.boolean())
+export const rulesSchema = v.pipe(
+  v.array(v.strictObject({ range, isReadOnly: flag, trustsRoot: flag })),
+  v.maxLength(RULES_MAX, `a list has at most ${RULES_MAX} ranges`),
+  v.check(
+    rules => new Set(rules.map(rule => ipPrefixOf(rule.range))).size === rules.length,
+    'a range is in the list twice',
+  ),
+)
+
+type Right = keyof typeof Operation
+
+export interface ExportKind<Machine extends BlobMachine> {
+  readonly noun: string
+  /** The prefix of its topics. */
+  readonly prefix: string
+  /** The input of the command `initialize`. */
+  readonly creation: v.GenericSchema
+  /** The commands of the machine that operators may run, with the rights that each needs beyond ALTER. */
+  readonly changes: Readonly<Record<string, { input: v.GenericSchema; rights?: readonly Right[] }>>
+  describe(log: BlobLog<Machine>): Promise<ExportState>
+  commandFor(name: string, endpoint: Endpoint): string
+}
+
+export interface ExportContext {
+  readonly host: ServiceHost
+  readonly kind: ExportKind<BlobMachine>
+  readonly logs: BlobLogs<BlobMachine>
+}
+
+export class Operator implements ExportAccess {
+  readonly #context: ExportContext
+  readonly #principal: Principal
+  readonly #header: HttpRequest['header']
+
+  constructor(context: ExportContext, principal: Principal, { header }: Pick<HttpRequest, 'header'>) {
+    this.#context = context
+    this.#principal = principal
+    this.#header = header
+  }
+
+  async names(): Promise<string[]> {
+    const { host, logs } = this.#context
+    // Without a controller, the names that this broker knows are better than none.
+    return (await this.#soon(logs.list()).catch(() => logs.list(false)))
+      .filter(({ topic }) => host.authorizeBlobLog(this.#principal, Operation.DESCRIBE, topic, true))
+      .map(({ name }) => name)
+  }
+
+  summarize(name: string): Promise<ExportRow> {
+    const { host } = this.#context
+    return this.#soon(this.describe(name)).catch(error => ({
+      name,
+      problem: (error instanceof Refusal ? error : failureOf(error, host)).message,
+    }))
+  }
+
+  async describe(name: string): Promise<ExportView> {
+    const { host, kind } = this.#context
+    const log = await this.#find(name, ['DESCRIBE'])
+    const [state, usage] = await Promise.all([kind.describe(log), log.usage()])
+    const { membership } = host
+    const endpoint = membership.members().find(({ nodeId }) => nodeId === membership.nodeId)?.endpoints[0]
+    const asked = URL.parse(`http://${this.#header('host') ?? 'localhost'}`)?.hostname.replace(/[[\]]/g, '')
+    const command = endpoint ? kind.commandFor(name, { ...endpoint, host: endpoint.host || `${asked}` }) : ''
+    return { name, ...state, ...usage, command }
+  }
+
+  async create(name: string, body: unknown): Promise<object> {
+    const { kind, logs } = this.#context
+    this.#require(name, ['CREATE', 'READ', 'WRITE'])
+    const input = checkInput(body, kind.creation)
+    const log = await logs.create(name).catch(async error => {
+      const found = await logs.find(name, true)
+      if (!found) throw error
+      return found
+    })
+    return this.#run(log, 'initialize', input)
+  }
+
+  async change(name: string, command: string, body: unknown): Promise<object> {
+    const { changes } = this.#context.kind
+    if (!Object.hasOwn(changes, command))
+      throw refusal(
+        404,
+        'NOT_FOUND',
+        `there is no change ${command}, only ${Object.keys(changes).join(', ')}`,
+      )
+    const { input: schema, rights = [] } = changes[command]!
+    const input = checkInput(body, schema) as { rules?: unknown }
+    const ofRules: Right[] = input.rules ? ['READ', 'WRITE'] : []
+    return this.#run(await this.#find(name, ['ALTER', ...rights, ...ofRules]), command, input)
+  }
+
+  async delete(name: string, isForced: boolean): Promise<object> {
+    const { kind } = this.#context
+    const log = await this.#find(name, ['DELETE'], true)
+    const unlessUnfinished = (error: unknown) => {
+      if (error instanceof Refusal) return undefined
+      if (!(error instanceof KafkaError)) throw error
+      throw refusal(503, error.error, `nobody knows whether ${name} is in use: --force deletes it anyway`)
+    }
+    const { holder } = (isForced ? undefined : await kind.describe(log).catch(unlessUnfinished)) ?? {}
+    if (holder?.hasLease)
+      throw new Refusal('InUse', `${holder.name} holds ${name}: disconnect it first, or add --force`)
+    return this.#logged(log, 'delete', log.delete())
+  }
+
+  #soon<Output>(work: Promise<Output>): Promise<Output> {
+    const late = () => new KafkaError('LEADER_NOT_AVAILABLE', 'its leader does not answer')
+    return withinTime(this.#context.host.clock, LIST_WAIT_MS, work, late, 'list-exports')
+  }
+
+  #run(log: BlobLog<BlobMachine>, command: string, input: unknown): Promise<object> {
+    return this.#logged(log, command, log.write(command, input as never))
+  }
+
+  async #logged({ topic }: BlobLog<BlobMachine>, change: string, outcome: Promise<unknown>): Promise<object> {
+    const output = await outcome.catch(error => {
+      if (!(error instanceof KafkaError) || NOT_DONE.has(error.error)) throw error
+      const advice = 'look with `describe` before you try again'
+      throw refusal(504, 'OUTCOME_UNKNOWN', `the change may have happened (${error.message}): ${advice}`)
+    })
+    const { user, host: client } = this.#principal
+    const fields = { event: 'export-change', topic, change, user, client }
+    this.#context.host.logger.info(fields, `a user has changed a ${this.#context.kind.noun}`)
+    return output ?? {}
+  }
+
+  async #find(name: string, rights: readonly Right[], isFresh = false): Promise<BlobLog<BlobMachine>> {
+    const { kind, logs } = this.#context
+    this.#require(name, rights)
+    const log = await logs.find(name, isFresh)
+    if (!log) throw refusal(404, 'NOT_FOUND', `there is no ${kind.noun} ${name}`)
+    return log
+  }
+
+  #require(name: string, rights: readonly Right[]): void {
+    checkInput({ name }, v.object({ name: nameSchema }))
+    const { host, kind } = this.#context
+    const topic = kind.prefix + name
+    const lacking = rights.find(one => !host.authorizeBlobLog(this.#principal, Operation[one], topic, false))
+    if (lacking === undefined) return
+    const message = lackTextOf(onTopic(topic, Operation[lacking]), this.#principal)
+    throw refusal(403, 'TOPIC_AUTHORIZATION_FAILED', message)
+  }
+}

@@ -1,0 +1,22 @@
+/** Describes file systems for their operators. */
+import * as v from 'valibot'
+import { type ExportKind, rulesSchema } from '../exports/operator.ts'
+import { THIS_MACHINE } from '../exports/rules.ts'
+import { files } from './definition.ts'
+import type { FileSystemMachine } from './state/machine.ts'
+
+const quotaBytes = v.nullish(v.pipe(v.number(), v.safeInteger(), v.minValue(1)))
+
+export const fileSystemKind: ExportKind<FileSystemMachine> = {
+  ...files.blobLog,
+  creation: v.strictObject({ quotaBytes, rules: v.optional(rulesSchema, () => [...THIS_MACHINE]) }),
+  changes: { configure: { input: v.strictObject({ quotaBytes, rules: v.optional(rulesSchema) }) } },
+  async describe(fileSystem) {
+    const { rules, quotaBytes, bytes, inodes } = await fileSystem.read('describe', {})
+    return { rules, size: quotaBytes, usedBytes: bytes, inodes }
+  },
+  commandFor(name, { host, port }) {
+    const source = `${host.includes(':') ? `[${host}]` : host}:/${name}`
+    return `mount -t nfs -o vers=3,tcp,port=${port},mountport=${port},nolock ${source} /mnt`
+  },
+}
