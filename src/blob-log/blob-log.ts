@@ -122,6 +122,8 @@ export interface BlobLog<Machine extends BlobMachine> {
   open(): Promise<BlobReader<Machine>>
   /** Asks the leader how large the log is. */
   usage(): Promise<BlobUsage>
+  /** Asks the leader how many more bytes its disk takes. */
+  freeBytes(): Promise<number>
   /** Deletes the topic, and with it all records. */
   delete(): Promise<void>
 }

@@ -11,7 +11,7 @@ export type BlobRequest =
   | { readonly type: 'write'; readonly name: string }
   | { readonly type: 'read'; readonly name: string; readonly reader?: string }
   | { readonly type: 'open' | 'close'; readonly reader: string }
-  | { readonly type: 'usage' }
+  | { readonly type: 'usage' | 'free' }
 
 /** An error keeps its message, which the link between brokers would drop. */
 interface ResponseHead {

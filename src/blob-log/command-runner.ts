@@ -111,6 +111,8 @@ export class CommandRunner {
       transaction.discard()
       return error
     })
+    // The caller has got an error by now, and may have put other bytes into the buffer of `data`.
+    if (clock.mono() >= deadline) throw timedOut()
     const { records } = transaction
     if (records.size === 0) return { outcome, records, committed: this.#confirm(term, end) }
     return { outcome, records, ...(await this.#append(transaction, term)) }

@@ -76,6 +76,10 @@ export class BlobClient implements BlobLog<BlobMachine> {
     return this.#retry(() => this.#askLeader({ type: 'usage' }))
   }
 
+  freeBytes(): Promise<number> {
+    return this.#retry(() => this.#askLeader({ type: 'free' }))
+  }
+
   async delete(): Promise<void> {
     const { cluster } = this.#context
     // A broker that is alone serves no requests of brokers, not even its own.

@@ -88,7 +88,12 @@ export class Blobs {
       this.#hosted.delete(topicId)
       return replica.close().finally(release)
     }
-    const hosted = new HostedReplica({ replica, partition, client, owner, clock, logger, onClose })
+    const freeBytes = () => {
+      const { availableBytes = Infinity, reserveBytes = 0 } = space.find(partition.log.root) ?? {}
+      // A disk that does not tell its size counts as 1 PiB, because JSON has no infinity.
+      return room.findRefusal() ? 0 : Math.max(0, Math.min(2 ** 50, availableBytes - reserveBytes))
+    }
+    const hosted = new HostedReplica({ replica, partition, client, owner, clock, logger, freeBytes, onClose })
     this.#hosted.set(topicId, hosted)
     return hosted
   }

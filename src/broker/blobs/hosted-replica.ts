@@ -29,6 +29,7 @@ export interface HostedReplicaOptions {
   readonly owner: BlobOwner
   readonly clock: Clock
   readonly logger: Logger
+  readonly freeBytes: () => number
   readonly onClose: () => Promise<void>
 }
 
@@ -81,6 +82,8 @@ export class HostedReplica implements StateMachine {
         return replica.write(request.name, input)
       case 'usage':
         return replica.usage
+      case 'free':
+        return this.#options.freeBytes()
       case 'open':
         return void this.#keep(request.reader, await replica.openReader())
       case 'close':
