@@ -4,14 +4,13 @@
  *
  *     const nfs = await NfsClient.connect(network, { host: 'broker-1', port: 2049 })
  *     const root = await nfs.mount('/uploads')
- *     const { handle } = await nfs.call('MKDIR', { handle: root, name: 'a', changes: changesOf({ mode: 0o755 }) })
+ *     const { handle } = await nfs.call('MKDIR', { handle: root, name: 'a', changes: { mode: 0o755 } })
  */
 import type { Address, Connection, Network } from '../../src/base/network.ts'
 import {
   authSys,
   callBody,
   callHead,
-  type changes,
   Flavor,
   LAST_FRAGMENT,
   MOUNT,
@@ -26,7 +25,6 @@ export type ProcedureName = keyof typeof PROCEDURES
 export type ArgsOf<Name extends ProcedureName> = ValueOf<(typeof PROCEDURES)[Name]['args']>
 type OutcomeOf<Name extends ProcedureName> = ValueOf<(typeof PROCEDURES)[Name]['result']>
 export type ResultOf<Name extends ProcedureName> = Exclude<OutcomeOf<Name>, Status>
-type Changes = ValueOf<typeof changes>
 
 export interface CallOptions {
   /** The default counts up on each connection, from a start that depends on its address and port. */
@@ -46,11 +44,6 @@ export class NfsError extends Error {
     super(status)
     this.status = status
   }
-}
-
-/** Returns the attributes for SETATTR or a new file. Those that are not named stay. */
-export function changesOf(some: Partial<Changes> = {}): Changes {
-  return { atime: { kind: 'keep' }, mtime: { kind: 'keep' }, ...some }
 }
 
 export function encodeXdr<Value>(type: Xdr<Value>, value: Value): Buffer {
@@ -141,7 +134,7 @@ export class NfsClient {
 
   /** Creates a file that must not exist, and returns its handle. */
   async create(directory: Buffer, name: string, mode = 0o644): Promise<Buffer> {
-    const how = { kind: 'guarded', changes: changesOf({ mode }) } as const
+    const how = { kind: 'guarded', changes: { mode } } as const
     return (await this.call('CREATE', { handle: directory, name, how })).handle!
   }
 

@@ -2,6 +2,7 @@
 import { serveOperators } from '../exports/api.ts'
 import type { Service, ServiceHost } from '../service.ts'
 import { fileSystemKind } from './kind.ts'
+import { openNfs } from './nfs/server.ts'
 import type { settings } from './settings.ts'
 import { type FileSystemMachine, fileSystemMachine } from './state/machine.ts'
 import { keepUp } from './upkeep.ts'
@@ -11,6 +12,7 @@ export const blobMachine = fileSystemMachine
 export async function open(host: ServiceHost<typeof settings>): Promise<Service<FileSystemMachine>> {
   return {
     ...(await serveOperators(host, fileSystemKind)),
+    tcp: openNfs(host, await host.blobLogs<FileSystemMachine>()),
     leadBlobLog: leadership => keepUp(leadership, host.clock),
   }
 }

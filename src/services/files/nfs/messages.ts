@@ -2,6 +2,7 @@
  * The messages of RPC (RFC 5531), and of NFS and MOUNT in version 3 (RFC 1813). The position of a procedure
  * in its table is its number.
  */
+import { type Time, TRANSFER_BYTES_MAX } from '../state/model.ts'
 import {
   array,
   bool,
@@ -11,6 +12,7 @@ import {
   nothing,
   opaque,
   optional,
+  pair,
   string,
   struct,
   uint32,
@@ -19,8 +21,6 @@ import {
   type Xdr,
 } from './xdr.ts'
 
-/** The most bytes that one call reads or writes. */
-export const TRANSFER_BYTES_MAX = 256 << 10
 /** In the mark before a fragment, this bit ends the record. The others are the fragment's size. */
 export const LAST_FRAGMENT = 2 ** 31
 
@@ -109,19 +109,19 @@ const handle = opaque(64)
 /** The bound is far above that of a name or a link, so that those get NAMETOOLONG. */
 const text = string(16 << 10)
 const verifier = fixed(8)
-const time = struct({ seconds: uint32, nanoseconds: uint32 })
-const device = struct({ major: uint32, minor: uint32 })
+/** Seconds and nanoseconds. */
+const time = pair
 const stability = enumeration(['UNSTABLE', 'DATA_SYNC', 'FILE_SYNC'])
 
 export const attributes = struct({
-  type: enumeration(['file', 'directory', 'block', 'character', 'symlink', 'socket', 'fifo'], 1),
+  type: uint32,
   mode: uint32,
   links: uint32,
   uid: uint32,
   gid: uint32,
   size: uint64,
-  used: uint64,
-  device,
+  usedBytes: uint64,
+  device: pair,
   fsid: fixed(8),
   inode: uint64,
   atime: time,
@@ -132,8 +132,17 @@ const after = optional(attributes)
 /** The data for weak cache consistency: it tells a client whether its own call was the only change. */
 const wcc = struct({ before: optional(struct({ size: uint64, mtime: time, ctime: time })), after })
 
-const newTime = union({ keep: nothing, server: nothing, client: time })
-export const changes = struct({
+const newTime: Xdr<Time | 'now' | undefined> = {
+  read(reader) {
+    const how = reader.word(2)
+    return how === 2 ? time.read(reader) : how === 1 ? 'now' : undefined
+  },
+  write(writer, value) {
+    writer.word(typeof value === 'object' ? 2 : value ? 1 : 0)
+    if (typeof value === 'object') time.write(writer, value)
+  },
+}
+const changes = struct({
   mode: optional(uint32),
   uid: optional(uint32),
   gid: optional(uint32),
@@ -142,7 +151,7 @@ export const changes = struct({
   mtime: newTime,
 })
 const initial = struct({ changes })
-const special = struct({ changes, device })
+const special = struct({ changes, device: pair })
 
 const object = struct({ handle })
 /** A name in the directory with this handle. */
@@ -192,13 +201,13 @@ export const NFS = {
         ...place,
         what: union(
           {
-            file: nothing,
-            directory: nothing,
-            block: special,
-            character: special,
-            symlink: nothing,
-            socket: initial,
-            fifo: initial,
+            FILE: nothing,
+            DIRECTORY: nothing,
+            BLOCK: special,
+            CHARACTER: special,
+            SYMLINK: nothing,
+            SOCKET: initial,
+            FIFO: initial,
           },
           1,
         ),

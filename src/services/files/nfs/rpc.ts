@@ -8,9 +8,11 @@
  */
 import type { Clock } from '../../../base/clock.ts'
 import { crc32c } from '../../../base/crc32c.ts'
+import { ipPrefixOf } from '../../../base/ip-address.ts'
 import { Semaphore } from '../../../base/semaphore.ts'
 import { fingerprint } from '../../../security/hashes.ts'
 import { ProtocolViolation, type TcpClient } from '../../tcp-client.ts'
+import { TRANSFER_BYTES_MAX } from '../state/model.ts'
 import {
   type acceptance,
   authSys,
@@ -20,7 +22,6 @@ import {
   LAST_FRAGMENT,
   type replyBody,
   replyHead,
-  TRANSFER_BYTES_MAX,
 } from './messages.ts'
 import { Reader, type ValueOf, Writer, type Xdr, XdrError } from './xdr.ts'
 
@@ -39,6 +40,8 @@ const NO_AUTH = { flavor: Flavor.NONE, body: Buffer.alloc(0) }
 
 export interface Call {
   readonly client: TcpClient
+  /** The client's address, as a result of `ipPrefixOf`. */
+  readonly address: string
   /** Undefined with AUTH_NONE. */
   readonly user: ValueOf<typeof authSys> | undefined
   /** Returns a text that is the same for a call and its repetitions, on any connection. */
@@ -49,9 +52,11 @@ export interface Call {
   requireTimely(): void
 }
 
-type Messages = Readonly<Record<string, { readonly args: Xdr<unknown>; readonly result: Xdr<unknown> }>>
+export type Messages = Readonly<
+  Record<string, { readonly args: Xdr<unknown>; readonly result: Xdr<unknown> }>
+>
 
-export type Handlers<Table extends Messages, Context = Call> = {
+export type Handlers<Table extends Messages, Context> = {
   readonly [Name in keyof Table]: (
     args: ValueOf<Table[Name]['args']>,
     context: Context,
@@ -74,6 +79,7 @@ type Reply = { body: ValueOf<typeof replyBody>; procedure?: Procedure; result?: 
 export async function serveRpc(client: TcpClient, server: RpcServer): Promise<void> {
   const slots = new Semaphore(CALLS_MAX)
   const mark = Buffer.alloc(4)
+  const address = ipPrefixOf(client.host) ?? ''
   const silence = server.clock.after(FIRST_CALL_MS, () => client.close(), 'nfs-first-call')
   const failure = Promise.withResolvers<never>()
   const readCalls = async () => {
@@ -81,7 +87,7 @@ export async function serveRpc(client: TcpClient, server: RpcServer): Promise<vo
       await slots.acquire()
       const record = await readRecord(client, mark).finally(() => silence.cancel())
       server.bytes.received += record.buffer.length
-      answer(record, client, server).then(() => slots.release(), failure.reject)
+      answer(record, client, address, server).then(() => slots.release(), failure.reject)
     }
   }
   await Promise.race([readCalls(), failure.promise])
@@ -116,7 +122,7 @@ function uncounted(buffer: Buffer): Memory {
   return { buffer, release() {} }
 }
 
-async function answer(record: Memory, client: TcpClient, server: RpcServer): Promise<void> {
+async function answer(record: Memory, client: TcpClient, address: string, server: RpcServer): Promise<void> {
   const { clock } = server
   const deadline = clock.mono() + HOLD_MS_MAX
   const timer = clock.after(HOLD_MS_MAX, () => client.close(), 'nfs-call')
@@ -133,11 +139,8 @@ async function answer(record: Memory, client: TcpClient, server: RpcServer): Pro
     const reader = new Reader(record.buffer)
     const head = attempt(() => callHead.read(reader))
     if (!head) throw new ProtocolViolation('a record is no call of RPC')
-    const { body, procedure, result } = await dispatch(head, reader, server, {
-      client,
-      reserve,
-      requireTimely,
-    })
+    const call = { client, address, reserve, requireTimely }
+    const { body, procedure, result } = await dispatch(head, reader, server, call)
     const writer = new Writer()
     writer.word(0)
     replyHead.write(writer, { xid: head.xid, type: 'reply', body })

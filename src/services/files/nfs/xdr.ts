@@ -63,7 +63,7 @@ export class Writer {
   #used = 0
 
   word(value: number): void {
-    if (this.#used + 4 > this.#chunk.length) this.#nextChunk(CHUNK_BYTES)
+    if (this.#used + 4 > this.#chunk.length) this.#nextChunk()
     this.#used = this.#chunk.writeUInt32BE(value, this.#used)
   }
 
@@ -72,7 +72,7 @@ export class Writer {
     if (this.#used + bytes.length + padding <= this.#chunk.length) {
       this.#used += bytes.copy(this.#chunk, this.#used)
     } else {
-      this.#nextChunk(CHUNK_BYTES)
+      this.#nextChunk()
       this.#parts.push(bytes)
     }
     for (let left = padding; left > 0; left--) this.#chunk[this.#used++] = 0
@@ -82,9 +82,9 @@ export class Writer {
     return this.#used > 0 ? [...this.#parts, this.#chunk.subarray(0, this.#used)] : this.#parts
   }
 
-  #nextChunk(bytes: number): void {
+  #nextChunk(): void {
     this.#parts.push(this.#chunk.subarray(0, this.#used))
-    this.#chunk = Buffer.allocUnsafe(bytes)
+    this.#chunk = Buffer.allocUnsafe(CHUNK_BYTES)
     this.#used = 0
   }
 }
@@ -94,12 +94,20 @@ export const uint32: Xdr<number> = {
   write: (writer, value) => writer.word(value),
 }
 
-/** A value that does not fit a number becomes 2^53 − 1. That is above every size, offset and cookie. */
+/** A value that does not fit a number becomes 2^53. That is above every size, offset and cookie. */
 export const uint64: Xdr<number> = {
-  read: reader => Math.min(Number.MAX_SAFE_INTEGER, reader.word() * 2 ** 32 + reader.word()),
+  read: reader => Math.min(2 ** 53, reader.word() * 2 ** 32 + reader.word()),
   write(writer, value) {
     writer.word(Math.floor(value / 2 ** 32))
     writer.word(value >>> 0)
+  },
+}
+
+export const pair: Xdr<readonly [number, number]> = {
+  read: reader => [reader.word(), reader.word()],
+  write(writer, [first, second]) {
+    writer.word(first)
+    writer.word(second)
   },
 }
 

@@ -1,0 +1,69 @@
+/** Serves NFS and MOUNT on one port. It turns the failures of procedures into statuses, and counts calls. */
+import { type BlobLogs, Refusal } from '../../../blob-log/blob-log.ts'
+import { KafkaError } from '../../../protocol/errors.ts'
+import type { ServiceHost } from '../../service.ts'
+import type { TcpHandler } from '../../tcp-client.ts'
+import type { FileSystemMachine } from '../state/machine.ts'
+import { MOUNT, NFS, type Status } from './messages.ts'
+import { mountProcedures } from './mount.ts'
+import { procedures } from './procedures.ts'
+import { type Call, type Messages, serveRpc } from './rpc.ts'
+import { FileSystems } from './target.ts'
+
+type Host = Pick<ServiceHost, 'clock' | 'logger' | 'metrics'>
+
+export function openNfs({ clock, logger, metrics }: Host, logs: BlobLogs<FileSystemMachine>): TcpHandler {
+  const systems = new FileSystems(logs, clock)
+  const mount = mountProcedures(systems)
+  /** The number of answers, by procedure and status. */
+  const counts = new Map<string, number>()
+  const statusOf = (error: unknown, procedure: string): Status => {
+    if (error instanceof Refusal) return error.code as Status
+    if (!(error instanceof KafkaError)) throw error
+    if (error.error === 'UNKNOWN_TOPIC_ID') return 'STALE'
+    const fields = { event: 'nfs-call-failed', procedure, error: String(error) }
+    logger.limited('nfs-call', fields, `${procedure} of NFS has failed: ${error.message}`, 'error')
+    return 'IO'
+  }
+  const tableOf = (messages: Messages, run: (name: string, args: never, call: Call) => Promise<unknown>) =>
+    Object.entries(messages).map(([name, message]) => ({
+      ...message,
+      async run(args: unknown, call: Call) {
+        const outcome = await run(name, args as never, call).catch(error => statusOf(error, name))
+        // MOUNT does not know STALE.
+        const result = name === 'MNT' && outcome === 'STALE' ? 'NOENT' : outcome
+        const key = `${name} ${typeof result === 'string' ? result : 'OK'}`
+        counts.set(key, (counts.get(key) ?? 0) + 1)
+        return result
+      },
+    }))
+  const nfs = async (name: string, args: { handle: Buffer }, call: Call) =>
+    name === 'NULL'
+      ? {}
+      : procedures[name as keyof typeof procedures](args as never, await systems.open(args.handle, call))
+  const programs = new Map([
+    [NFS.program, tableOf(NFS.procedures, nfs)],
+    [
+      MOUNT.program,
+      tableOf(MOUNT.procedures, (name, args, call) => mount[name as keyof typeof mount](args, call)),
+    ],
+  ])
+  const bytes = { received: 0, sent: 0 }
+  let connections = 0
+  metrics.counter(
+    'loggerhead_files_calls_total',
+    'Calls of NFS and MOUNT that this broker has answered.',
+    () =>
+      Array.from(counts, ([key, value]) => {
+        const [procedure = '', status = ''] = key.split(' ')
+        return { labels: { procedure, status }, value }
+      }),
+  )
+  metrics.counter('loggerhead_files_received_bytes_total', 'Bytes in calls of NFS.', () => bytes.received)
+  metrics.counter('loggerhead_files_sent_bytes_total', 'Bytes in answers of NFS.', () => bytes.sent)
+  metrics.gauge('loggerhead_files_connections', 'Open connections of NFS clients.', () => connections)
+  return client => {
+    connections++
+    return serveRpc(client, { clock, programs, bytes }).finally(() => connections--)
+  }
+}
