@@ -102,7 +102,7 @@ export interface BlobReader<Machine extends BlobMachine> {
  *     LEADER_NOT_AVAILABLE, NOT_ENOUGH_REPLICAS   nothing was done
  *     KAFKA_STORAGE_ERROR                         the disk is full, or has failed
  *     UNKNOWN_TOPIC_ID                            the log is deleted
- *     CORRUPT_MESSAGE                             this replica cannot read a data record
+ *     CORRUPT_MESSAGE                             a data record is damaged: for `read`, on all replicas
  *     any other                                   a command may have run
  *
  * @example

@@ -307,7 +307,7 @@ test.each([
   [3, 'ok', 'whole'],
   [3, 'ok', 'compacted'],
 ])(
-  'with %i brokers, a read of a damaged chunk fails, and later ends as %s, in a %s segment',
+  'with %i brokers, a damaged chunk is read as %s, at once and after the repair, in a %s segment',
   (brokers, outcome, kind) =>
     Scene.play(brokers, async scene => {
       const [{ cluster, leader }, bucket] = [scene, await scene.bucket()]
@@ -319,7 +319,7 @@ test.each([
       await cluster.start(leader)
       await cluster.pause(3_000)
       const read = async () => outcomeOf(scene.get(await scene.bucket(leader), 'a'))
-      expect(await read()).toBe('CORRUPT_MESSAGE')
+      expect(await read()).toBe(outcome)
       await cluster.pause(30_000)
       expect(await read()).toBe(outcome)
       const held = recordsOf(scene.broker(leader), TOPIC)

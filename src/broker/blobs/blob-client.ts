@@ -1,6 +1,6 @@
 /**
  * Implements `BlobLog` on any broker. A command goes to the leader. A query runs on this broker's replica, or
- * on the leader if there is none.
+ * on the leader if there is none. If it meets damage outside of an open view, the other replicas are asked.
  *
  * Invariant: a command is sent again only if it has certainly not run, or if it is idempotent.
  */
@@ -27,6 +27,8 @@ const UNKNOWN = new Set<number>([
   ErrorCode.REQUEST_TIMED_OUT,
   ErrorCode.REPLICA_NOT_AVAILABLE,
 ])
+
+const isDamage = (error: unknown) => error instanceof KafkaError && error.error === 'CORRUPT_MESSAGE'
 
 /** The ways to the replicas of a blob log. */
 export interface BlobRoutes {
@@ -63,9 +65,15 @@ export class BlobClient implements BlobLog<BlobMachine> {
   }
 
   read<Output>(name: string, input: unknown): Promise<Output> {
-    return this.#retry(
-      () => this.#routes.local(this.id)?.read(name, input) ?? this.#askLeader({ type: 'read', name }, input),
-    )
+    const request = { type: 'read', name } as const
+    return this.#retry(async () => {
+      try {
+        return await (this.#routes.local(this.id)?.read(name, input) ?? this.#askLeader(request, input))
+      } catch (error) {
+        if (!isDamage(error)) throw error
+        return this.#askOthers(request, input, error)
+      }
+    })
   }
 
   open(): Promise<BlobReader<BlobMachine>> {
@@ -110,6 +118,20 @@ export class BlobClient implements BlobLog<BlobMachine> {
 
   #askLeader(request: BlobRequest, input?: unknown): Promise<unknown> {
     return this.#routes.call(this.#leaderId(), this.id, request, input)
+  }
+
+  /** Lets the other replicas answer a query that has met damage. One good copy is enough. */
+  async #askOthers(request: BlobRequest, input: unknown, damage: unknown): Promise<unknown> {
+    const { metadata, nodeId: ownId } = this.#context.cluster
+    for (const { nodeId } of metadata.findTopicById(this.id)?.partitions[0]?.voters ?? []) {
+      if (nodeId === ownId) continue
+      try {
+        return await this.#routes.call(nodeId, this.id, request, input)
+      } catch (error) {
+        if (!(error instanceof KafkaError)) throw error
+      }
+    }
+    throw damage
   }
 
   #leaderId(): number {
