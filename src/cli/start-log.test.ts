@@ -22,3 +22,15 @@ test('the ready line has an address of the console that a browser can open', () 
 test('the ready line names no console if it is off', () => {
   expect(textOf('127.0.0.1', { 'loggerhead.console.mode': 'off' })).not.toContain('console')
 })
+
+test('a port for STARTTLS has its own scheme in the ready line, and its certificates cause no warning', () => {
+  const overrides = {
+    'loggerhead.volumes.listeners': 'nbd://a:1,nbds://a:2',
+    'ssl.keystore.location': 'server.p12',
+    'listener.name.nbd.ssl.truststore.location': 'authority.p12',
+  }
+  const config = loadConfig({ overrides, table: allSettings() })
+  const ports = { nbd: [1, 2].map(port => ({ host: 'a', port })) }
+  const text = readyText({ listeners: [], http: [], ports, data: [] }, config, 'loggerhead')
+  expect([text, config.notices]).toEqual([expect.stringContaining('volumes on nbd://a:1 and nbds://a:2'), []])
+})

@@ -86,10 +86,11 @@ export function readyText(
   const parts = [first ? `ready on ${inWords(listeners.map(formatAddress))}` : 'ready as a controller']
   for (const description of allPorts()) {
     const { name, contents = `requests for ${name}`, endpoints } = portOf(description, config)
-    if (ports[name]?.length) parts.push(`${contents} on ${urlsOf(ports[name], endpoints[0]!.scheme)}`)
+    const schemeOf = (bound: number) => (endpoints.find(({ port }) => port === bound) ?? endpoints[0]!).scheme
+    if (ports[name]?.length) parts.push(`${contents} on ${urlsOf(ports[name], schemeOf)}`)
     else if (endpoints.length > 0) parts.push(`no ${contents} (their port is in use)`)
   }
-  if (http.length > 0) parts.push(`health and metrics on ${urlsOf(http, httpScheme(config))}`)
+  if (http.length > 0) parts.push(`health and metrics on ${urlsOf(http, () => httpScheme(config))}`)
   parts.push(`data in ${data.join(', ')}`)
   const next = first
     ? `${ownCommand} cluster info${connectOptions(first, config, certificates)}`
@@ -99,9 +100,11 @@ export function readyText(
 }
 
 /** Returns one URL for each port. `localhost` means two addresses with the same port. */
-function urlsOf(addresses: readonly Address[], scheme: string): string {
+function urlsOf(addresses: readonly Address[], schemeOf: (port: number) => string): string {
   const byPort = new Map(addresses.toReversed().map(address => [address.port, address]))
-  return inWords([...byPort.values()].toReversed().map(one => `${scheme}://${formatAddress(one)}`))
+  return inWords(
+    [...byPort.values()].toReversed().map(one => `${schemeOf(one.port)}://${formatAddress(one)}`),
+  )
 }
 
 /** Returns a list as it is written in a sentence: `a`, `a and b`, or `a, b and c`. */

@@ -99,14 +99,16 @@ function ignoresClientAuth({ listeners, given }: NodeSettings): boolean {
 function isForUnknownListener(name: string, settings: NodeSettings): boolean {
   if (!name.startsWith('listener.name.')) return false
   const port = name.split('.')[2]
-  if (port === 'http' || settings.table.has(`loggerhead.${port}.listeners`)) return false
+  if (port === 'http' || port === 'nbd' || settings.table.has(`loggerhead.${port}.listeners`)) return false
   return !settings.value('listeners').some(text => name.startsWith(namesFor(text.split(':')[0]!, '')[0]!))
 }
 
 /** Returns whether the port for metrics or that of a service has TLS. */
 function hasHttps(settings: NodeSettings): boolean {
   const given = [...settings.given.values()]
-  const isSecure = given.some(({ name, text }) => name.endsWith('.listeners') && text.includes('https://'))
+  const isSecure = given.some(
+    ({ name, text }) => name.endsWith('.listeners') && /(https|nbds):\/\//.test(text),
+  )
   return isSecure || settings.value('loggerhead.http.tls')
 }
 
