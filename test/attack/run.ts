@@ -18,6 +18,7 @@ import { amounts, createAndDeleteGroups, openSessions } from './attacks/amounts.
 import { batches, HEAVIEST } from './attacks/batches.ts'
 import { oddConsoleRequests, webConsole } from './attacks/console.ts'
 import { amplify, decoding } from './attacks/decoding.ts'
+import { exportAttacks, warmUpExports } from './attacks/exports.ts'
 import { defaultListeners, exposure } from './attacks/exposure.ts'
 import { dripFrames, framing } from './attacks/framing.ts'
 import { dripHttp, http } from './attacks/http.ts'
@@ -61,6 +62,7 @@ await createAndDeleteGroups(target, 20_000)
 await openSessions(6)(target)
 await fillStore(target)
 await oddConsoleRequests(target)
+await warmUpExports(target)
 await target.createTopics()
 await target.collectGarbage()
 const { rssBytes } = await watch.take()
@@ -70,7 +72,19 @@ const runner = new AttackRunner(target, watch, report, rssBytes)
 const drips = isWanted('byte')
   ? [await dripFrames(target), await dripHttp(target), await dripLogins(target)]
   : []
-const attacks = [framing, decoding, batches, names, amounts, http, webConsole, logins, tls, keyValueStore]
+const attacks = [
+  framing,
+  decoding,
+  batches,
+  names,
+  amounts,
+  http,
+  webConsole,
+  logins,
+  tls,
+  keyValueStore,
+  exportAttacks,
+]
 for (const attack of attacks.flat()) {
   if (isWanted(attack.name)) await runner.play(attack)
 }

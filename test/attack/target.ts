@@ -30,6 +30,8 @@ const settings = {
   'loggerhead.tail.cache.bytes': '8388608',
   // The cleaner runs often, so that it compacts topics during the attacks.
   'log.cleaner.backoff.ms': '500',
+  'loggerhead.volumes.listeners': 'nbd://127.0.0.1:0',
+  'loggerhead.files.listeners': 'nfs://127.0.0.1:0',
   'ssl.keystore.password': SECRET,
   'sasl.jaas.config': `org.apache.kafka.common.security.plain.PlainLoginModule required username="a" password="${JAAS_SECRET}";`,
 }
@@ -42,22 +44,24 @@ const allocator = { MALLOC_MMAP_THRESHOLD_: '131072', MALLOC_TRIM_THRESHOLD_: '1
 /** The time to wait after a garbage collection, because V8 frees buffers a little later. */
 const COLLECTING_MS = 300
 
-type TargetParts = Pick<Target, 'broker' | 'random' | 'httpPort' | 'storePort' | 'listeners'>
+type TargetParts = Pick<Target, 'broker' | 'random' | 'httpPort' | 'storePort' | 'exportPorts' | 'listeners'>
 
 export class Target {
   readonly broker: BrokerProcess
   readonly httpPort: number
   /** Port of the key-value store. */
   readonly storePort: number
+  readonly exportPorts: Readonly<Record<'nbd' | 'nfs', number>>
   readonly listeners: LoginListeners
   readonly random: Random
   readonly #clients: RawClient[] = []
 
-  private constructor({ broker, random, httpPort, storePort, listeners }: TargetParts) {
+  private constructor({ broker, random, httpPort, storePort, exportPorts, listeners }: TargetParts) {
     this.broker = broker
     this.random = random
     this.httpPort = httpPort
     this.storePort = storePort
+    this.exportPorts = exportPorts
     this.listeners = listeners
   }
 
@@ -78,8 +82,9 @@ export class Target {
     const ready = await until('the log line "ready"', () =>
       parseLog(readFileSync(broker.logFile, 'utf8')).find(({ event }) => event === 'ready'),
     )
-    const [http] = ready.http as { port: number }[]
-    return new Target({ broker, random, httpPort: http!.port, storePort, listeners })
+    const portOf = (name: string) => (ready[name] as { port: number }[])[0]!.port
+    const exportPorts = { nbd: portOf('nbd'), nfs: portOf('nfs') }
+    return new Target({ broker, random, httpPort: portOf('http'), storePort, exportPorts, listeners })
   }
 
   get port(): number {

@@ -97,14 +97,15 @@ async function readRecord(client: TcpClient, mark: Buffer): Promise<Memory> {
   let memory: Memory | undefined
   try {
     for (let size = 0, fragments = 1; fragments <= FRAGMENTS_MAX; fragments++) {
-      const word = (await client.read(mark)).readUInt32BE()
+      // The port notices a client that stalls only if the read waits in the memory that it holds.
+      const word = (await client.read(memory?.buffer.subarray(size, size + 4) ?? mark)).readUInt32BE()
       const [isLast, start] = [word >= LAST_FRAGMENT, size]
       size += word % LAST_FRAGMENT
       if (size > RECORD_BYTES_MAX)
         throw new ProtocolViolation(`a call has more than ${RECORD_BYTES_MAX} bytes`)
       if (!memory && isLast && size <= SMALL_BYTES)
         return uncounted(await client.read(Buffer.allocUnsafe(size)))
-      memory ??= await client.allocate(isLast ? size : RECORD_BYTES_MAX)
+      memory ??= await client.allocate(isLast ? size : RECORD_BYTES_MAX + 4)
       await client.read(memory.buffer.subarray(start, size))
       if (!isLast) continue
       const [whole, buffer] = [memory, memory.buffer.subarray(0, size)]
