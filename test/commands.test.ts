@@ -31,6 +31,11 @@ const elsewhere: readonly (readonly [command: RegExp, reason: string])[] = [
   [/^LOGGERHEAD_EFFORT=ci |^npm run compat -- --long /, 'the long form of a test'],
   [/^loggerhead demo$/, 'runs until Ctrl-C: src/cli/demo tests it'],
   [/^aws s3 |^rclone |^export (?:AWS|RCLONE)_/, 'needs clients of S3: compat-tests/s3'],
+  [
+    /^(?:modprobe|nbd-client|nbdcopy|mkfs\.ext4|u?mount) /,
+    'needs a client of NBD or NFS: compat-tests/exports',
+  ],
+  [/^loggerhead (?:volume|files) /, 'needs volumes and file systems: the test below runs it'],
   [/^ssh /, 'needs another machine'],
   [/^git clone …/, 'has no public address yet'],
   [/partition-counts|guestbook|localhost:8400/, 'needs the code that its page adds: test/sample-service'],
@@ -177,6 +182,19 @@ test('the commands for the event bus work one after another', async () => {
     expect(code, `${command}\n${output}`).toBe(0)
     receipt = /"receipt":"(.*?)"/.exec(output)?.[1] ?? ''
   }
+  await stop(child)
+})
+
+test('the commands for volumes and file systems work one after another', async () => {
+  const { child, ready } = await start(
+    'loggerhead start --port 0 --set loggerhead.volumes.listeners=nbd://localhost:0 --set loggerhead.files.listeners=nfs://localhost:0',
+  )
+  const script = commands.filter(command => reasonFor(command)?.includes('needs volumes'))
+  expect(script.length).toBeGreaterThan(5)
+  const first = ['loggerhead volume create db --size 1G', 'loggerhead files create uploads']
+  const typed = ['export LOGGERHEAD_HTTP_URL=http://localhost:9644', ...first, ...script].join(' && ')
+  const { output, code } = await run(typed, ready)
+  expect(code, output).toBe(0)
   await stop(child)
 })
 

@@ -70,6 +70,7 @@ async function run({ language, program }: Guide, folder: string): Promise<string
     .replaceAll(':9644', `:${http}`)
     .replaceAll(':2379', `:${kv}`)
     .replaceAll(':8081', `:${schemas}`)
+    .replaceAll(/:(?:10809|2049)\b/g, ':0')
     .replaceAll('--nodes 3', `--nodes 3 --port ${kafka}`)
   writeFileSync(join(folder, file), typed)
   const env = {
@@ -79,6 +80,7 @@ async function run({ language, program }: Guide, folder: string): Promise<string
     KAFKA_LISTENERS: `PLAINTEXT://localhost:${kafka}`,
     LOGGERHEAD_BROKERS: `localhost:${kafka}`,
     LOGGERHEAD_HTTP_PORT: String(http),
+    LOGGERHEAD_HTTP_URL: `http://localhost:${http}`,
     LOGGERHEAD_KV_LISTENERS: `http://localhost:${kv}`,
     LOGGERHEAD_SCHEMAS_LISTENERS: `http://localhost:${schemas}`,
     LOGGERHEAD_SCHEMA_REGISTRY: `http://localhost:${schemas}`,
