@@ -181,6 +181,14 @@ test('fixed limits have the values of the source', () => {
     ],
     'unknown tagged fields in one place of a request': ['src/protocol/reader.ts', 'UNKNOWN_TAGS_MAX = 64'],
     'client quotas': ['src/cluster/controller/client-quota-alteration.ts', 'CLIENT_QUOTAS_MAX = 10_000'],
+    'name of a volume, a snapshot or a file system': [
+      'src/services/exports/names.ts',
+      'NAME_LENGTH_MAX = 63',
+    ],
+    'ranges in the address list of a volume or a file system': [
+      'src/services/exports/rules.ts',
+      'RULES_MAX = 64',
+    ],
     'time in which a majority must store a change of a bucket': [
       'src/blob-log/command-runner.ts',
       'TIMEOUT_MS = 10_000',

@@ -3,6 +3,7 @@ import { FindCoordinator } from '../src/protocol/messages/find-coordinator.ts'
 import { JoinGroup } from '../src/protocol/messages/join-group.ts'
 import { OffsetCommit } from '../src/protocol/messages/offset-commit.ts'
 import { allPorts } from '../src/services/catalogue.ts'
+import { createFileSystem, createVolume } from './support/export-scene.ts'
 import { QueueMember, testClientFor } from './support/heartbeat-member.ts'
 import { createTopic, fetchOnce, produce, startLiveBroker } from './support/live-broker.ts'
 import { metricsPage } from './support/metrics-page.ts'
@@ -78,16 +79,21 @@ const PROMISED = {
 async function scrapeNode(): Promise<Map<string, ReadMetric>> {
   const ports = allPorts().map(({ name, setting }, index) => ({
     setting,
+    scheme: name === 'nbd' || name === 'nfs' ? name : 'http',
     port: name === 'kv' ? 2379 : 20_000 + index,
   }))
   let text = ''
   const story = async (cluster: SimulatedCluster) => {
-    for (const { port } of ports) await cluster.portOf(1, port).fetch('GET /')
+    for (const { scheme, port } of ports) if (scheme === 'http') await cluster.portOf(1, port).fetch('GET /')
+    await createVolume(cluster, 'db')
+    await createFileSystem(cluster, 'uploads')
     await cluster.portOf(1).call('/etcdserverpb.Maintenance/Status')
     text = await cluster.brokers.get(1)!.metrics()
   }
   await SimulatedCluster.play(story, nodeId =>
-    Object.fromEntries(ports.map(({ setting, port }) => [setting, `http://broker-${nodeId}:${port}`])),
+    Object.fromEntries(
+      ports.map(({ setting, scheme, port }) => [setting, `${scheme}://broker-${nodeId}:${port}`]),
+    ),
   )
   return readPrometheusText(text)
 }

@@ -137,6 +137,8 @@ export interface BlobUsage {
 
 /** All blob logs of one kind. */
 export interface BlobLogs<Machine extends BlobMachine> {
+  /** The start of the names of their topics, such as `__bucket.`. */
+  readonly prefix: string
   /** Returns them in the order of their names, and asks the controller first unless `isFresh` is false. */
   list(isFresh?: boolean): Promise<BlobLog<Machine>[]>
   /** Asks the controller before it returns undefined, or if `isFresh` is set. */

@@ -8,9 +8,10 @@ import { silentLogger } from '../base/logger.ts'
 import { MemoryDisk } from '../base/memory-disk.ts'
 import { nodeWorld } from '../base/node/node-world.ts'
 import { loadConfig } from '../broker/settings/load.ts'
-import { allSettings } from '../services/catalogue.ts'
+import { allSettings, type Services } from '../services/catalogue.ts'
 import { endpoints } from '../services/endpoints.ts'
 import type { ServiceDefinition, ServiceHost } from '../services/service.ts'
+import { volumes } from '../services/volumes/definition.ts'
 import { startServedBroker } from './served-broker.ts'
 
 const whoami = {
@@ -25,7 +26,7 @@ const whoami = {
 } satisfies ServiceDefinition
 
 /** Starts a broker whose only listener demands certificates, and returns the URL of the service. */
-async function start(settings: Record<string, string> = {}): Promise<string> {
+async function start(settings: Record<string, string> = {}, services: Services = [whoami]): Promise<string> {
   const overrides = {
     listeners: 'SSL://127.0.0.1:0',
     'log.dirs': '/data',
@@ -39,11 +40,11 @@ async function start(settings: Record<string, string> = {}): Promise<string> {
     'listener.name.whoami.ssl.client.auth': 'requested',
     ...settings,
   }
-  const config = loadConfig({ table: allSettings([whoami]), overrides })
+  const config = loadConfig({ table: allSettings(services), overrides })
   const world = { ...nodeWorld(), disk: new MemoryDisk({ folders: ['/data'] }) }
-  const served = await startServedBroker({ ...world, config, logger: silentLogger, services: [whoami] })
+  const served = await startServedBroker({ ...world, config, logger: silentLogger, services })
   onTestFinished(() => served.close())
-  return `https://127.0.0.1:${served.ports.whoami![0]!.port}`
+  return `https://127.0.0.1:${(served.http[0] ?? served.ports.whoami![0]!).port}`
 }
 
 function tlsOf(file?: string) {
@@ -78,4 +79,25 @@ test('a certificate is no login if the listener trusts other authorities than th
     ),
   })
   expect(await ask(url, 'alice.pem')).toMatch(/^403 /)
+})
+
+test("on the HTTP port, that port's authorities count, and not those of the service's own port", async () => {
+  const settings = {
+    'loggerhead.http.host': '127.0.0.1',
+    'loggerhead.http.port': '0',
+    'loggerhead.http.tls': 'true',
+    'loggerhead.volumes.listeners': 'nbd://127.0.0.1:0',
+    'listener.name.http.ssl.client.auth': 'requested',
+  }
+  const list = async (more = {}) =>
+    ask(`${await start({ ...settings, ...more }, [whoami, volumes])}/volumes`, 'alice.pem')
+  expect(await list()).toMatch(/^200 /)
+  const onlyForHttp = {
+    'listener.name.http.ssl.truststore.certificates': certificateText('authority.pem'),
+    'ssl.truststore.certificates': certificateText('next-server.pem').replace(
+      /^[\s\S]*?(?=-----BEGIN CERT)/,
+      '',
+    ),
+  }
+  expect(await list(onlyForHttp)).toMatch(/^403 /)
 })

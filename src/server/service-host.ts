@@ -53,7 +53,7 @@ export function serviceHostOf(
     allowsFaults: broker.allowsFaults,
     faultsFor: (operation, bucket) => context.interceptor?.faultsFor?.(operation, bucket),
     noteLimit: setting => context.limitHits.note<string>(setting),
-    authenticate: request => authenticateAsListener(request, authenticator, port?.name),
+    authenticate: (request, via) => authenticateAsListener(request, authenticator, via ?? port?.name),
     canLogIn: caller => canLogIn(caller, authenticator),
     sessions: sessionsOf(name, authenticator),
     get needsLogin() {

@@ -186,8 +186,10 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
    * Returns who has sent a request, by the rules of the Kafka listeners. If they have no authentication, that
    * is the user ANONYMOUS. Otherwise the request needs a password (RFC 7617), a token (RFC 6750) or a client
    * certificate. Throws an `HttpError` with status 401, 403 or 429.
+   *
+   * A service with a port of its own passes `http` for its `httpPaths`, where other authorities may count.
    */
-  authenticate(request: Pick<HttpRequest, 'header' | 'clientHost'>): Promise<Caller>
+  authenticate(request: Pick<HttpRequest, 'header' | 'clientHost'>, port?: 'http'): Promise<Caller>
   /**
    * Returns whether a caller of the past could still log in as it did. Nobody can tell that of a token or a
    * certificate, so it is true for them.

@@ -47,7 +47,7 @@ export class SimulatedCluster {
   readonly hosts = new Map<number, SimulatedHost>()
   /** Closing one of them also closes its ports. */
   readonly brokers = new Map<number, Broker>()
-  /** The same brokers with their services, as of their last start. */
+  /** The brokers with their services, as of their last start. */
   readonly served = new Map<number, ServedBroker>()
   readonly #settings: Settings
   readonly #listed: readonly number[]

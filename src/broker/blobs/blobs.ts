@@ -106,6 +106,7 @@ export class Blobs {
     const requireLevel = () => metadata.requireLevel(kind.featureLevel!)
     const catchUp = () => (cluster.hasOthers ? tierRecords.propose() : undefined)
     return {
+      prefix: kind.name,
       async list(isFresh = true) {
         requireLevel()
         if (isFresh) await catchUp()

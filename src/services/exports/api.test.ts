@@ -80,7 +80,7 @@ test('a volume with a living holder is deleted only by force', () =>
     const holder = { holder: 'host-a', address: ipPrefixOf('10.0.0.1')! }
     await volume.write('attach', { ...holder, connection: (await volume.write('open', holder)).connection! })
     expect(await scene.cluster.brokers.get(1)!.metrics()).toMatch(
-      /^loggerhead_volumes_live_bytes\{name="db"\} [1-9]/m,
+      /^loggerhead_volume_live_bytes\{name="db"\} [1-9]/m,
     )
     expect(await call('DELETE /volumes/db')).toMatchObject({ status: 409, error: 'InUse' })
     expect((await call('DELETE /volumes/db?force=true')).status).toBe(200)
@@ -103,3 +103,14 @@ test('without a majority, a snapshot has an unknown outcome, and the list still 
     },
     { brokers: 3 },
   ))
+
+test('a long list comes in pages', () =>
+  playExports(async scene => {
+    const call = callerOf(scene)
+    for (let number = 100; number <= 200; number++) await call(`PUT /files/f${number}`, {})
+    expect(await call('GET /files')).toMatchObject({ rows: { length: 100 }, isTruncated: true })
+    expect(await call('GET /files?after=f199')).toMatchObject({
+      rows: [{ name: 'f200' }],
+      isTruncated: false,
+    })
+  }))

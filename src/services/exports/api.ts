@@ -1,6 +1,6 @@
 /**
- * Serves the operators of one kind of exports: a JSON API on `loggerhead.http.port`, the console, and metrics.
- * docs/reference/cli.md lists the routes. That port keeps the pages of other web sites away.
+ * Serves the operators of one kind of exports: with a JSON API, in the console, and with metrics. The API is
+ * on `loggerhead.http.port`, which keeps other web sites away. docs/reference/cli.md lists its routes.
  */
 import type { HttpRequest, HttpResponse } from '../../base/http.ts'
 import { type BlobMachine, Refusal } from '../../blob-log/blob-log.ts'
@@ -42,10 +42,11 @@ export async function serveOperators<Machine extends BlobMachine>(
   const context = { host, kind, logs: await host.blobLogs() } as ExportContext
   const sizes = (field: 'logBytes' | 'liveBytes') => () =>
     Array.from(context.logs.usages(), usage => ({ labels: { name: usage.name }, value: usage[field] }))
+  const family = `loggerhead_${context.logs.prefix.slice(2, -1)}`
   const log = `Size of the log of a ${kind.noun} on this broker.`
-  host.metrics.gauge(`loggerhead_${host.name}_log_bytes`, log, sizes('logBytes'))
+  host.metrics.gauge(`${family}_log_bytes`, log, sizes('logBytes'))
   const live = `Size of the records of a ${kind.noun} that are still needed. The rest of its log is garbage.`
-  host.metrics.gauge(`loggerhead_${host.name}_live_bytes`, live, sizes('liveBytes'))
+  host.metrics.gauge(`${family}_live_bytes`, live, sizes('liveBytes'))
   return {
     exportsFor: (principal, request) => new Operator(context, principal, request),
     http: request =>
@@ -63,7 +64,7 @@ async function respond(context: ExportContext, request: HttpRequest): Promise<Ht
   const path = request.url.split('?', 1)[0]!
   const found = findRoute(request.method, path.split('/'))
   if (!('handler' in found)) throw refusal(404, 'NOT_FOUND', `there is no route ${request.method} ${path}`)
-  const principal = await host.authenticate(request)
+  const principal = await host.authenticate(request, 'http')
   const output = await found.handler(new Operator(context, principal, request), {
     name: found.parameters.name!,
     change: found.parameters.change!,

@@ -57,8 +57,6 @@ type Right = keyof typeof Operation
 
 export interface ExportKind<Machine extends BlobMachine> {
   readonly noun: string
-  /** The prefix of its topics. */
-  readonly prefix: string
   /** The input of the command `initialize`. */
   readonly creation: v.GenericSchema
   /** The commands of the machine that operators may run, with the rights that each needs beyond ALTER. */
@@ -182,8 +180,8 @@ export class Operator implements ExportAccess {
 
   #require(name: string, rights: readonly Right[]): void {
     checkInput({ name }, v.object({ name: nameSchema }))
-    const { host, kind } = this.#context
-    const topic = kind.prefix + name
+    const { host, logs } = this.#context
+    const topic = logs.prefix + name
     const lacking = rights.find(one => !host.authorizeBlobLog(this.#principal, Operation[one], topic, false))
     if (lacking === undefined) return
     const message = lackTextOf(onTopic(topic, Operation[lacking]), this.#principal)

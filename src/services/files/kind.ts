@@ -2,13 +2,12 @@
 import * as v from 'valibot'
 import { type ExportKind, rulesSchema } from '../exports/operator.ts'
 import { THIS_MACHINE } from '../exports/rules.ts'
-import { files } from './definition.ts'
 import type { FileSystemMachine } from './state/machine.ts'
 
 const quotaBytes = v.nullish(v.pipe(v.number(), v.safeInteger(), v.minValue(1)))
 
 export const fileSystemKind: ExportKind<FileSystemMachine> = {
-  ...files.blobLog,
+  noun: 'file system',
   creation: v.strictObject({ quotaBytes, rules: v.optional(rulesSchema, () => [...THIS_MACHINE]) }),
   changes: { configure: { input: v.strictObject({ quotaBytes, rules: v.optional(rulesSchema) }) } },
   async describe(fileSystem) {

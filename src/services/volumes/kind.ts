@@ -2,7 +2,6 @@
 import * as v from 'valibot'
 import { type ExportKind, nameSchema, rulesSchema } from '../exports/operator.ts'
 import { THIS_MACHINE } from '../exports/rules.ts'
-import { volumes } from './definition.ts'
 import { VOLUME_BYTES_MAX } from './state/header.ts'
 import type { VolumeMachine } from './state/machine.ts'
 
@@ -20,7 +19,7 @@ const rules = v.pipe(
 const named = v.strictObject({ name: nameSchema })
 
 export const volumeKind: ExportKind<VolumeMachine> = {
-  ...volumes.blobLog,
+  noun: 'volume',
   creation: v.strictObject({ size, rules: v.optional(rules, () => [...THIS_MACHINE]) }),
   changes: {
     configure: { input: v.partial(v.strictObject({ size, rules })) },
