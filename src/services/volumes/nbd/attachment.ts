@@ -7,6 +7,7 @@
  * - Nothing is written after the client has gone.
  */
 import type { Timer } from '../../../base/clock.ts'
+import type { LogFields } from '../../../base/logger.ts'
 import { Refusal } from '../../../blob-log/blob-log.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import { hold } from '../../exports/hold.ts'
@@ -63,23 +64,16 @@ export class Attachment {
     const attempt = async () => {
       if (host.clock.mono() > deadline) return
       await this.#volume.write('detach', this.#claim)
-      host.logger.info(
-        this.#fields('volume-detached'),
-        `${this.#claim.holder} has detached ${this.#volume.name}`,
-      )
+      this.#log({ event: 'volume-detached' }, 'detached')
     }
     await hold(host.clock, stopping, attempt).catch(() => {})
   }
 
   async #attach(): Promise<number> {
-    const { host, client } = this.#session
     this.isUsed = true
     const { epoch } = await this.#session.hold(() => this.#volume.write('attach', this.#claim))
-    if (!this.#renewal && !client.signal.aborted) {
-      host.logger.info(
-        this.#fields('volume-attached'),
-        `${this.#claim.holder} has attached ${this.#volume.name}`,
-      )
+    if (!this.#renewal && !this.#session.client.signal.aborted) {
+      this.#log({ event: 'volume-attached' }, 'attached')
       this.#renewSoon()
     }
     return epoch
@@ -101,7 +95,9 @@ export class Attachment {
     this.#renewal = session.host.clock.after(RENEWAL_MS, renew, 'volume-renewal')
   }
 
-  #fields(event: string) {
-    return { event, volume: this.#volume.name, holder: this.#claim.holder, client: this.#session.client.host }
+  #log(event: LogFields, verb: string): void {
+    const { host, client } = this.#session
+    const [volume, holder] = [this.#volume.name, this.#claim.holder]
+    host.logger.info({ ...event, volume, holder, client: client.host }, `${holder} has ${verb} ${volume}`)
   }
 }

@@ -1,0 +1,113 @@
+/** @module-tag system */
+import { expect, test } from 'vitest'
+import { volumeOn } from '../../../../test/support/export-scene.ts'
+import { interceptCalls } from '../../../../test/support/intercept-calls.ts'
+import { loggedLines } from '../../../../test/support/logged-lines.ts'
+import { type NbdScene, outcomeOf, playNbd } from '../../../../test/support/nbd-scene.ts'
+import { PeerMethod } from '../../../cluster/links/peer-methods.ts'
+import { KafkaError } from '../../../protocol/errors.ts'
+
+const [A, B] = [Buffer.from('a'), Buffer.from('b')]
+
+/** Returns the ids of the volume's leader and of a follower. */
+async function rolesOf({ cluster }: NbdScene): Promise<[number, number]> {
+  await cluster.pause(500)
+  const leader = cluster.leadersOf('__volume.db', 1)[0]!
+  return [leader, (leader % 3) + 1]
+}
+
+test('a holder keeps the volume while it is connected, and its goodbye frees it at once', () => {
+  const { lines, logger } = loggedLines()
+  return playNbd(
+    async ({ open, cluster }) => {
+      const [first, early] = [await open('db/a'), await open('db/b')]
+      await first.write(0, A)
+      await cluster.pause(25_000)
+      expect((await open('db/b')).isReadOnly).toBe(true)
+      expect(await outcomeOf(early.write(0, B))).toBe('EPERM')
+      await early.closed
+
+      await first.disconnect({ isHasty: true })
+      const second = await open('db/b')
+      const last = second.write(0, B)
+      await Promise.all([last, second.disconnect()])
+      expect(await (await open('db/a')).read(0, 1)).toEqual(B)
+      expect(lines.filter(line => line.includes(' volume-'))).toEqual([
+        'info volume-attached: a has attached db',
+        'info volume-detached: a has detached db',
+        'info volume-attached: b has attached db',
+        'info volume-detached: b has detached db',
+      ])
+    },
+    { logger },
+  )
+})
+
+test('the same holder takes over at once, and another one after the lease, which fences the first', () =>
+  playNbd(async ({ open, cluster, volume }) => {
+    const old = await open('db/a')
+    await old.write(0, A)
+    const next = await open('db/a')
+    await old.write(1, A)
+    await next.write(2, A)
+    await cluster.until(() => old.isClosed, 2_500)
+
+    next.destroy()
+    await cluster.pause(7_000)
+    expect((await open('db/b')).isReadOnly).toBe(true)
+    await cluster.pause(4_000)
+    await (await open('db/b')).write(1, B)
+    expect(await outcomeOf(open('db/a'))).toMatch(/^ERR_POLICY .*loggerhead volume release/)
+    await volume.write('release', {})
+    expect(String(await (await open('db/a')).read(0, 3))).toBe('aba')
+  }))
+
+test('a write that has stalled on its way to the leader cannot land on newer data', () =>
+  playNbd(
+    async scene => {
+      const [, nodeId] = await rolesOf(scene)
+      const disk = await scene.open('db/a', { nodeId })
+      await disk.write(0, B)
+      const { peers } = scene.cluster.brokers.get(nodeId)!.context.cluster
+      let deliver: (() => Promise<Buffer>) | undefined
+      const restore = interceptCalls(peers, PeerMethod.CALL_BLOB_LOG, send => {
+        restore()
+        deliver = send
+        return Promise.reject(new KafkaError('REQUEST_TIMED_OUT'))
+      })
+      await disk.write(0, A)
+      await disk.write(0, B)
+      expect(String(await deliver!())).toContain('StaleEpoch')
+      expect(await disk.read(0, 1)).toEqual(B)
+    },
+    { brokers: 3 },
+  ))
+
+test('the loss of the leader and of the majority is a pause, for requests and for a handshake', () =>
+  playNbd(
+    async scene => {
+      const { cluster, open } = scene
+      const [leader, nodeId] = await rolesOf(scene)
+      const disk = await open('db/a', { nodeId })
+      await disk.write(0, A)
+      const data = Buffer.alloc(200_000, 'pause')
+      const written = disk.write(0, data)
+      await cluster.pause(2)
+      cluster.hosts.get(leader)!.kill()
+      await written
+
+      cluster.hosts.get(6 - leader - nodeId)!.kill()
+      const waiting = Promise.all([
+        disk.write(data.length, B),
+        disk.read(0, data.length),
+        open('db/b', { nodeId }),
+      ])
+      await cluster.pause(35_000)
+      await cluster.start(leader)
+      const [, read, other] = await waiting
+      expect([read.equals(data), other.isReadOnly]).toEqual([true, true])
+      const { holder } = await (await volumeOn(cluster, 'db', nodeId)).write('describe', {})
+      expect(holder).toEqual({ name: 'a', hasLease: true })
+    },
+    { brokers: 3 },
+  ))
