@@ -1,7 +1,7 @@
 /**
  * `node_modules/.bin/node benchmarks/profile.ts [--load small] [--unsynced] [--seconds 10] [--top 25] [--keep
  * FILE]`: takes a CPU profile of Loggerhead under one load. Prints a table with the self time of each
- * function per request.
+ * function per request. `--read FILE` prints the table for a profile that another benchmark has left.
  *
  * The table counts only samples that were taken during the load. V8 profiles only the thread of the event
  * loop. The line below the table shows the CPU time of the whole process. This includes other threads, such
@@ -23,6 +23,7 @@ const { values } = parseArgs({
     seconds: { type: 'string', default: '10' },
     top: { type: 'string', default: '25' },
     keep: { type: 'string' },
+    read: { type: 'string' },
   },
 })
 
@@ -55,16 +56,22 @@ function selfTimes(profile: Profile, from: number, to: number): SelfTimes {
   return times
 }
 
-function print(times: SelfTimes, report: LoadReport, top: number): void {
+/** Prints the functions with the most time, divided by `divisor`. Returns the whole and the idle time. */
+function printTable(times: SelfTimes, top: number, unit: string, divisor: number) {
   const total = [...times.values()].reduce((sum, time) => sum + time, 0)
   const idle = times.get('(idle)') ?? 0
   times.delete('(idle)')
   const sorted = [...times].sort(([, a], [, b]) => b - a).slice(0, top)
-  console.log('| function | share of busy time | µs/request |\n| --- | --- | --- |')
+  console.log(`| function | share of busy time | ${unit} |\n| --- | --- | --- |`)
   for (const [name, time] of sorted) {
     const share = ((time / (total - idle)) * 100).toFixed(1)
-    console.log(`| \`${name}\` | ${share} % | ${(time / report.requests).toFixed(2)} |`)
+    console.log(`| \`${name}\` | ${share} % | ${(time / divisor).toFixed(2)} |`)
   }
+  return { total, idle }
+}
+
+function print(times: SelfTimes, report: LoadReport, top: number): void {
+  const { total, idle } = printTable(times, top, 'µs/request', report.requests)
   const busy = (total - idle) / report.requests
   console.log(
     `\n${Math.round(report.requestsPerSecond)} requests/s; the loop is busy ${((1 - idle / total) * 100).toFixed(0)} % ` +
@@ -108,4 +115,7 @@ async function main(): Promise<void> {
   }
 }
 
-await main()
+if (values.read) {
+  const profile = JSON.parse(await readFile(values.read, 'utf8')) as Profile
+  printTable(selfTimes(profile, 0, Infinity), Number(values.top), 'ms', 1_000)
+} else await main()

@@ -1,8 +1,9 @@
 /** The rows that compare Loggerhead with other servers. */
 import { sleep } from '../../compat-tests/support/process.ts'
+import { usageOf } from '../blobs/bench.ts'
 import { figure } from '../figure-text.ts'
 import { atLeast, atMost, REST_MS } from '../rounds.ts'
-import { type Bench, type Goal, type measure, type Row, type Sides, usageOf } from './bench.ts'
+import type { Bench, Goal, measure, Row, Sides } from './bench.ts'
 import { generate, type Server, type Shape } from './servers.ts'
 
 const small = { bytes: 4_096, connections: 32 }

@@ -2,43 +2,21 @@
  * Prepares the servers of S3's API that the benchmark compares, and runs the load generator against them. All
  * keep their data on the same disk. The peers run as programs, and none of their code is part of Loggerhead.
  */
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { goProgram } from '../../compat-tests/support/go.ts'
-import {
-  freePort,
-  type Launched,
-  launch,
-  run,
-  runOrThrow,
-  until,
-} from '../../compat-tests/support/process.ts'
+import { freePort, run, until } from '../../compat-tests/support/process.ts'
 import { pythonWith } from '../../compat-tests/support/python-packages.ts'
 import { prepareSeaweed } from '../../test/support/seaweed.ts'
-import { type Broker, prepareBroker } from '../brokers.ts'
+import { type Server as AnyServer, type Place, peer, portsFor, prepareOurs } from '../blobs/servers.ts'
 import { requireProgram } from '../tiered/bench.ts'
 
 /** Garage takes only keys of this form. */
 const KEY = { access: `GK${'0'.repeat(24)}`, secret: 'ab'.repeat(32) }
 
-export interface Server {
-  readonly name: string
-  /** The ports of S3's API, one for each node. */
-  readonly ports: readonly number[]
+export interface Server extends AnyServer {
   readonly key: typeof KEY
-  pids(): readonly number[]
-  /** Starts the processes, and does not wait until they serve. */
-  launch(): Promise<void> | void
-  remove(): Promise<void>
 }
-
-export interface Ours extends Server {
-  readonly broker: Broker
-  /** The ports of each node's metrics, and of its turn meter if it has one. */
-  readonly meters: readonly { metrics: number; turns: number }[]
-}
-
-export type Prepare<S = Server> = (parent: string, nodes: number) => Promise<S>
 
 /** The options of the load generator (go/load/main.go). */
 export type Shape = Readonly<Record<string, string | number | boolean>>
@@ -62,69 +40,14 @@ export async function generate(server: Server, mode: string, shape: Shape): Prom
   return JSON.parse(stdout) as Report
 }
 
-const portsFor = (nodes: number) => Array.fromAsync({ length: nodes }, freePort)
-
-export async function loggerhead(parent: string, nodes: number, hasTurnMeter = false): Promise<Ours> {
-  const [ports, metrics, turns] = [await portsFor(nodes), await portsFor(nodes), await portsFor(nodes)]
-  const settingsOf = (id: number) => ({
-    'loggerhead.s3.listeners': `http://127.0.0.1:${ports[id - 1]}`,
+export async function loggerhead(place: Place, nodes: number, hasTurnMeter = false) {
+  const settingsOf = (port: number) => ({
+    'loggerhead.s3.listeners': `http://127.0.0.1:${port}`,
     'loggerhead.s3.access.key': KEY.access,
     'loggerhead.s3.secret.key': KEY.secret,
-    'loggerhead.http.port': `${metrics[id - 1]}`,
   })
-  const nodeFlagsOf = (id: number) =>
-    hasTurnMeter ? ['--import', import.meta.resolve(`../kafka/turn-meter.mjs?port=${turns[id - 1]}`)] : []
-  const recipe = { kind: 'loggerhead', nodes, settingsOf, nodeFlagsOf } as const
-  const broker = await prepareBroker(`loggerhead-${ports[0]}`, recipe, parent)
-  return {
-    name: 'Loggerhead',
-    ports,
-    key: KEY,
-    broker,
-    meters: metrics.map((port, at) => ({ metrics: port, turns: turns[at]! })),
-    pids: () => broker.pids,
-    launch: () => broker.nodes.forEach(node => void node.launch()),
-    remove: broker.remove,
-  }
+  return { ...(await prepareOurs(place, nodes, hasTurnMeter, settingsOf)), key: KEY }
 }
-
-interface Programs {
-  ports: number[]
-  /** The command line of each node. They run in the peer's folder. */
-  commands: string[][]
-  key?: typeof KEY
-  /** The steps that make the running programs serve. */
-  configure?: () => Promise<void>
-  /** Files that the programs leave outside of their folder. */
-  litter?: string[]
-}
-
-const peer =
-  (name: string, describe: (folder: string, nodes: number) => Promise<Programs>): Prepare =>
-  async (parent, nodes) => {
-    const folder = await mkdtemp(join(parent, `${name}-`))
-    const { ports, commands, key = KEY, configure, litter = [] } = await describe(folder, nodes)
-    const processes: Launched[] = []
-    return {
-      name,
-      ports,
-      key,
-      pids: () => processes.map(({ pid }) => pid),
-      async launch() {
-        for (const command of commands)
-          processes.push(launch('env', command, `${folder}.log`, { cwd: folder }))
-        await configure?.()
-      },
-      async remove() {
-        for (const one of processes.splice(0)) {
-          one.kill('SIGKILL')
-          await one.ended
-        }
-        await runOrThrow('rm', ['-rf', folder], { timeoutMs: 300_000 })
-        for (const path of litter) await rm(path, { force: true })
-      },
-    }
-  }
 
 const minio = peer('MinIO', async () => {
   await requireProgram('minio', 'minio-server=2025.01.20.14.49.07')
@@ -132,7 +55,7 @@ const minio = peer('MinIO', async () => {
   const env = [`MINIO_ROOT_USER=${KEY.access}`, `MINIO_ROOT_PASSWORD=${KEY.secret}`]
   const flags = ['--quiet', '--address', `127.0.0.1:${port}`, '--certs-dir', 'certificates']
   const offline = ['MINIO_BROWSER=off', 'MINIO_UPDATE=off']
-  return { ports: [port], commands: [[...env, ...offline, 'minio', 'server', ...flags, 'data']] }
+  return { ports: [port], key: KEY, commands: [[...env, ...offline, 'minio', 'server', ...flags, 'data']] }
 })
 
 const seaweedfs = peer('SeaweedFS', async folder => {
@@ -145,7 +68,7 @@ const seaweedfs = peer('SeaweedFS', async folder => {
 const moto = peer('moto', async () => {
   const python = await pythonWith(join(import.meta.dirname, 'requirements.txt'))
   const port = await freePort()
-  return { ports: [port], commands: [[...python, '-m', 'moto.server', '--port', `${port}`]] }
+  return { ports: [port], key: KEY, commands: [[...python, '-m', 'moto.server', '--port', `${port}`]] }
 })
 
 const garage = peer('Garage', async (folder, nodes) => {
@@ -177,7 +100,7 @@ const garage = peer('Garage', async (folder, nodes) => {
     await tell(0, `key allow --create-bucket ${KEY.access}`)
   }
   const commands = ports.map((_, at) => ['RUST_LOG=warn', 'garage', '-c', `${at}.toml`, 'server'])
-  return { ports, commands, configure }
+  return { ports, key: KEY, commands, configure }
 })
 
 export const peers = { minio, seaweedfs, garage, moto }
