@@ -10,6 +10,8 @@
  * - `npm run bench -- events` compares the event bus with a REST proxy, and with programs on Apache Kafka.
  * - `npm run bench -- tiered` measures tiered storage, beside Apache Kafka and rclone.
  * - `npm run bench -- s3` compares the object store with MinIO, SeaweedFS, Garage and moto.
+ * - `npm run bench -- volumes` compares volumes with nbdkit.
+ * - `npm run bench -- files` compares file systems with NFS-Ganesha.
  * - `npm run bench -- console` measures the console against its budgets.
  * - `npm run bench -- scale` measures large clusters.
  * - `npm run bench -- gossip` measures how fast gossip spreads.
@@ -24,6 +26,8 @@ try {
   else if (process.argv[2] === 'events') await import('./events/run.ts')
   else if (process.argv[2] === 'tiered') await import('./tiered/run.ts')
   else if (process.argv[2] === 's3') await import('./s3/run.ts')
+  else if (process.argv[2] === 'volumes') await import('./exports/volumes.ts')
+  else if (process.argv[2] === 'files') await import('./exports/files.ts')
   else if (process.argv[2] === 'console') await import('./console/run.ts')
   else if (process.argv[2] === 'gossip') await import('./gossip.ts')
   else if (process.argv[2] === 'scale') await import('./scale/run.ts')
