@@ -22,7 +22,9 @@ import { WORKER_SETTINGS, WorkerWorkload } from '../workloads/workers/workload.t
 import { BackupOperator } from './backup-operator.ts'
 import { ClusterClients, PARTITIONS, TOPICS } from './cluster-clients.ts'
 import { type Breakdown, busAddressOf, ClusterNodes, storeAddressOf } from './cluster-nodes.ts'
+import { EXPORT_SETTINGS } from './export-clients.ts'
 import { FAULTS_MS, type Fault, FOUNDERS, isMemberChange, planFaults } from './fault-plan.ts'
+import { FileClients } from './file-clients.ts'
 import { settingsForFlips } from './flipped-bits.ts'
 import { GOSSIP_FAULTS, type GossipFault, spoilGossip } from './gossip-faults.ts'
 import { GroupClients, SETTLE_MS } from './group-clients.ts'
@@ -39,6 +41,7 @@ import { Simulation } from './simulation.ts'
 import { StoreClients } from './store-clients.ts'
 import { TRANSACTION_TOPICS, TransactionClients } from './transaction-clients.ts'
 import { COPY } from './transaction-history.ts'
+import { VolumeClients } from './volume-clients.ts'
 
 const START_MS = 20_000
 const ELECTION_MS = 1_000
@@ -84,7 +87,7 @@ export class ViolationError extends Error {
 }
 
 /** The workloads that can run alone. */
-export const WORKLOADS = ['workers', 'schemas', 'events', 'objects', 'tiers'] as const
+export const WORKLOADS = ['workers', 'schemas', 'events', 'objects', 'volumes', 'files', 'tiers'] as const
 
 export interface RunOptions {
   /** Number of machines. The default is three. */
@@ -119,6 +122,8 @@ export class ClusterRun {
   readonly events: EventWorkload | undefined
   /** Only the runs that ask for them have clients of S3. */
   readonly objects: ObjectClients | undefined
+  /** Only the runs that ask for them have clients of a volume or a file system. */
+  readonly exports: VolumeClients | FileClients | undefined
   /** Changes the settings of topics. */
   readonly settings: SettingsClient
   /** In some runs, somebody makes a backup. */
@@ -140,12 +145,9 @@ export class ClusterRun {
     this.#clients = new ClusterClients(this.simulation, brokers, this.history, fail)
     this.faults =
       faults ?? planFaults(random.fork('faults'), isLarge || !this.#clients.movesPartitions, brokers)
-    this.#nodes = new ClusterNodes(
-      this.simulation,
-      brokers,
-      { ...SETTINGS, ...settingsForFlips(this.faults) },
-      fail,
-    )
+    const hasExport = only === 'volumes' || only === 'files'
+    const settings = { ...SETTINGS, ...settingsForFlips(this.faults), ...(hasExport && EXPORT_SETTINGS) }
+    this.#nodes = new ClusterNodes(this.simulation, brokers, settings, fail)
     this.#watch = new ReplicaWatch(this.#nodes, fail)
     if (isLarge)
       this.#members = new MemberChanges(this.simulation, this.#nodes, this.#clients, this.faults, fail)
@@ -172,6 +174,7 @@ export class ClusterRun {
     const forEvents = random.fork('events')
     if (only ? only === 'events' : forEvents.below(5) === 0) this.events = this.#createEvents(forEvents)
     if (only === 'objects') this.objects = this.#createObjects(random.fork('objects'))
+    if (hasExport) this.exports = this.#createExports(only, random.fork(only))
     this.settings = new SettingsClient(this.#clients, random.fork('settings'), TOPICS.keys())
     const forBackup = random.fork('backup')
     // A backup has the flipped bits of its node, and lacks the partitions that have moved away.
@@ -190,7 +193,8 @@ export class ClusterRun {
   get acknowledged(): number {
     const checked =
       Object.keys(this.schemas?.history.stored ?? {}).length + (this.events?.history.log.length ?? 0)
-    const others = (this.workers?.history.jobs.length ?? 0) + (this.objects?.counts.written ?? 0)
+    const others =
+      (this.workers?.history.jobs.length ?? 0) + ((this.objects ?? this.exports)?.counts.written ?? 0)
     return this.history.acknowledged + others + checked
   }
 
@@ -241,6 +245,15 @@ export class ClusterRun {
     return new ObjectClients(this.simulation, this.#nodes, this.#stageOf(random), text => this.#fail(text))
   }
 
+  #createExports(kind: 'volumes' | 'files', random: Random) {
+    const { simulation, faults } = this
+    const stage = { simulation, nodes: this.#nodes, random, faults, fail: (text: string) => this.#fail(text) }
+    const clients = kind === 'volumes' ? new VolumeClients(stage) : new FileClients(stage)
+    this.#clients.moved.clear()
+    this.#clients.moved.set(clients.topic, 1)
+    return clients
+  }
+
   #stageOf(random: Random): Stage {
     const clients = this.#clients
     return {
@@ -265,13 +278,13 @@ export class ClusterRun {
     await this.#clients.createTopics()
     if (this.transactions) await this.#clients.createTopics(TRANSACTION_TOPICS)
     await this.workers?.start()
-    for (const workload of [this.schemas, this.events, this.objects]) await workload?.start()
+    for (const workload of [this.schemas, this.events, this.objects, this.exports]) await workload?.start()
     const clients = this.#hasAllClients ? this.#clients.run() : this.#clients.move()
     const store = this.store?.run()
     const transactions = this.transactions?.run()
     const group = this.group?.run()
     const settings = this.#hasAllClients ? this.settings.run() : undefined
-    const late = [this.objects?.run()]
+    const late = [this.objects?.run(), this.exports?.run()]
     this.#nodes.onStall = stall =>
       late.push(this.store?.writeAcross(stall), this.transactions?.writeAcross(stall))
     const backup = this.#backups?.run().catch(error => this.#fail(`the backup has failed: ${error.stack}`))
@@ -297,7 +310,7 @@ export class ClusterRun {
     await this.events?.stop()
     await backup
     await this.#check()
-    await this.objects?.finish(findReason => this.#until(EVENTS_MS, findReason))
+    await (this.objects ?? this.exports)?.finish(findReason => this.#until(EVENTS_MS, findReason))
     if (this.#backups) {
       this.#isEnded = true // a restore breaks the rules that `ReplicaWatch` checks
       return this.#backups.restore()

@@ -12,6 +12,8 @@
  *     npm run simulate -- --only schemas          the same with the clients of the schema registry
  *     npm run simulate -- --only events           the same with the event bus: streams, webhooks, a mirror
  *     npm run simulate -- --only objects          the same with clients of S3, which no other run has
+ *     npm run simulate -- --only volumes          the same with two machines that compete for a volume, over NBD
+ *     npm run simulate -- --only files            the same with three machines that share a file system, over NFS
  *     npm run simulate -- --only tiers            one or three brokers with tiered topics, and a bucket that fails
  *     npm run simulate -- --no-shrink             does not look for fewer faults with which a run fails
  */

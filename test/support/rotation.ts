@@ -44,6 +44,7 @@ const SLOW_FILES = [
   'test/guides.test.ts',
   'test/commands.test.ts',
   'test/simulation/blob-failures.test.ts',
+  'test/simulation/exports.test.ts',
 ]
 
 /**
