@@ -136,6 +136,7 @@ const CONSOLE = [
 const TIERS = ['src/storage/remote', 'src/cluster/tier', 'src/broker/tiering']
 const WAL = ['src/storage/wal', 'src/storage/engine/logged-engine.test.ts']
 const BLOB_FAILURES = ['test/simulation/blob-failures.test.ts']
+const EXPORT_FAILURES = ['test/simulation/export-failures.test.ts']
 const REGION_RULES = ['src/kv/regions/rules.test.ts']
 
 /**
@@ -209,7 +210,11 @@ const testsByFolder = {
   'src/services/bus/http/stream': ['stream', 'stream-entries'].map(
     name => `src/services/bus/http/${name}.test.ts`,
   ),
+  'src/blob-log/blob-replica.ts': [...BLOB_FAILURES, ...EXPORT_FAILURES],
   'src/blob-log/': BLOB_FAILURES,
+  'src/services/volumes/state/': ['src/services/volumes/state'],
+  'src/services/volumes/nbd/': EXPORT_FAILURES,
+  'src/services/files/state/': ['src/services/files/state'],
   'src/services/objects/s3/operations/': BLOB_FAILURES,
   'src/services/objects/s3/payload/': ['src/services/objects/s3/payload'],
   'src/services/objects/state/': ['src/services/objects/state/machine.test.ts'],

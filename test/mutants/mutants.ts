@@ -3,6 +3,7 @@ import { btreeMutants } from './btree-mutants.ts'
 import { busMutants } from './bus-mutants.ts'
 import { clusterMutants } from './cluster-mutants.ts'
 import { consoleMutants } from './console-mutants.ts'
+import { exportMutants } from './export-mutants.ts'
 import { groupMutants } from './group-mutants.ts'
 import { kvMutants } from './kv-mutants.ts'
 import { logMutants } from './log-mutants.ts'
@@ -28,6 +29,7 @@ export const mutants: readonly Mutant[] = [
   ...repairMutants,
   ...tierMutants,
   ...objectMutants,
+  ...exportMutants,
   ...groupMutants,
   ...queueMutants,
   ...registryMutants,
