@@ -4,7 +4,8 @@
  *
  * Invariants:
  * - The answer to a call is in the batch of its changes. An error is stored too. Otherwise a late copy of a
- *   REMOVE that has found nothing could delete a new file.
+ *   REMOVE that has found nothing could delete a new file, and a WRITE that has met a full disk could land
+ *   on newer data.
  * - A client that may not write stores nothing.
  */
 import { Refusal, type Transaction, type View } from '../../../blob-log/blob-log.ts'
@@ -54,7 +55,7 @@ export function command<Input extends Handles>(procedure: (call: Call, input: In
     const isSaved = status === 'OK' || status === 'SWEEPING'
     if (isSaved) await call.inodes.save(transaction)
     else transaction.discard()
-    if (status !== 'SWEEPING' && status !== 'NOSPC')
+    if (status !== 'SWEEPING')
       putJson(transaction, key, [transaction.offset, status, ...(inode ? [inode] : [])])
     return {
       status,
