@@ -33,7 +33,7 @@ export class BlobWatch {
     return found && `${this.#topic} still has ${found}`
   }
 
-  /** Checks that only records outside of a class are left, that their space returns, and that they stay away. */
+  /** Checks that the records of a class go, that their space returns, and that they stay away. */
   async requireEmpty(until: Until, letters: string, random: Random): Promise<void> {
     await until(() => this.findRecord(letters))
     await until(() => this.#findLargeLog())

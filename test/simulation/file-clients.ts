@@ -12,7 +12,7 @@ import { ExportClients, type ExportStage } from './export-clients.ts'
 const MACHINES = 3
 const NAMES = ['a', 'b', 'c']
 const WRITE_SIZES = [7, 5_000, 32_768, 100_000, 262_144]
-/** A write that begins here makes a file so long that its truncation needs a sweep. */
+/** After a write at this offset, a truncation needs a sweep. */
 const FAR = 2_200_000
 const READ_BYTES = 262_144
 /** After this time, no answer is stored any more. */
@@ -206,7 +206,7 @@ export class FileClients extends ExportClients<FileSystemMachine> {
     return undefined
   }
 
-  /** Repeats a call until it has an answer. A connection that is given up stays open, so its broker goes on. */
+  /** Repeats a call until it has an answer. An old connection stays open, so its broker goes on. */
   async #send<T>(machine: Machine, call: (client: NfsClient) => Promise<T>): Promise<T | NfsError> {
     if (this.stage.random.below(10) === 0) machine.client = undefined
     for (; ; machine.client = undefined, this.counts.repeated++, await this.pause(50)) {

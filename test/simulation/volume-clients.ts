@@ -239,7 +239,7 @@ export class VolumeClients extends ExportClients<VolumeMachine> {
     return this.#history.some(one => one.written && !isOlder(one.connection) && one.answeredAt > own.calledAt)
   }
 
-  /** Returns the time after which no write of a connection may take effect, because somebody else has written. */
+  /** Returns when somebody else has written. No write of the connection may take effect after that. */
   #fencedAt(own: Connection): number {
     const isRival = (other?: Connection) => other?.holder !== own.holder || other.openedAt > own.openedAt
     const changes = this.#history.filter(
