@@ -16,7 +16,8 @@ const LISTENERS = {
 async function open(config: object = LISTENERS, options: object = {}) {
   const { broker } = await startLiveBroker({ console: true, config, ...options })
   const env = { LOGGERHEAD_HTTP_URL: broker.consoleUrl }
-  const cli = (line: string, more: CommandOptions = {}) => runCommand(line.split(' '), { ...more, env })
+  const cli = (line: string, more: CommandOptions = {}) =>
+    runCommand(line.split(' '), { ...more, env: { ...env, ...more.env } })
   const run = async (line: string) => {
     const { code, notes, lines } = await cli(line)
     expect(code, `${line}: ${notes}`).toBe(0)
@@ -59,8 +60,10 @@ test('a volume is created, changed, rolled back and deleted', async () => {
 })
 
 test('a file system gets a quota and an address list, and prints its mount command', async () => {
-  const { run } = await open()
+  const { cli, run } = await open()
   await run('files create up --quota 1M --allow 10.0.0.0/24:root:ro')
+  const env = { COMP_LINE: 'loggerhead files describe u' }
+  expect((await cli('completion fish --suggest', { env })).lines).toEqual(['up'])
   expect(await run('files describe up')).toEqual(
     expect.arrayContaining(['quota 1.0 MiB', 'inodes 1', 'allows 10.0.0.0/24:ro:root']),
   )
