@@ -7,7 +7,7 @@
  */
 import type { Transaction, View } from '../../../blob-log/blob-log.ts'
 import { BLOCK_BYTES, type Header, refuse, requireHeader, requireRule } from './header.ts'
-import { blockKey, findData, neededOf, readPage, readVersions, type Version } from './versions.ts'
+import { blockKey, findVisible, neededOf, readPage, readVersions, type Version } from './versions.ts'
 
 /** The most that one command writes, because a read checks the whole batch of its block. */
 export const WRITE_BYTES_MAX = 64 << 10
@@ -46,7 +46,7 @@ export async function write(
     const at = block * BLOCK_BYTES - offset
     let bytes = data.subarray(Math.max(0, at), at + BLOCK_BYTES)
     if (bytes.length < BLOCK_BYTES) {
-      const key = findData(versions, header, generation)
+      const key = findVisible(versions, header, generation)
       const merged = Buffer.from((key && (await transaction.get(key))) ?? ZEROS)
       merged.set(bytes, Math.max(0, -at))
       bytes = merged
@@ -81,7 +81,7 @@ export async function read(view: View, range: Range): Promise<{ data: Buffer }> 
     for (let block = first; block < end; block++) found.push([block, blockKey(block, 0)])
   else
     for (const [block, versions] of await readVersions(view, first, end)) {
-      const key = findData(versions, header, viewer)
+      const key = findVisible(versions, header, viewer)
       if (key) found.push([block, key])
     }
   const data = Buffer.allocUnsafe(length).fill(0)
@@ -110,7 +110,7 @@ export async function extents(view: View, range: Range): Promise<{ length: numbe
   }
   for (const [block, versions] of page.blocks) {
     extendTo(block, false)
-    extendTo(block + 1, findData(versions, header, viewer) !== undefined)
+    extendTo(block + 1, findVisible(versions, header, viewer) !== undefined)
   }
   extendTo(page.end, false)
   return found

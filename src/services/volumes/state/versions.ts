@@ -57,7 +57,11 @@ export async function readVersions(view: View, first: number, end: number): Prom
 }
 
 /** Returns the key of the data that a generation sees, unless it sees zeros. */
-export function findData(versions: readonly Version[], header: Header, viewer: number): Buffer | undefined {
+export function findVisible(
+  versions: readonly Version[],
+  header: Header,
+  viewer: number,
+): Buffer | undefined {
   const version = versions.find(({ generation }) => generation <= viewer && !isHidden(header, generation))
   return version?.isZero === false ? version.key : undefined
 }

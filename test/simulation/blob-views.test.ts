@@ -4,11 +4,11 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { SimulatedCluster } from '../../test/support/simulated-cluster.ts'
-import { SeededRandom } from '../base/random.ts'
-import { volumes } from '../services/volumes/definition.ts'
-import type { BlobLog, BlobMachine, Transaction, View } from './blob-log.ts'
-import { hasLetter, rangeOf } from './records.ts'
+import { SeededRandom } from '../../src/base/random.ts'
+import type { BlobLog, BlobMachine, Transaction, View } from '../../src/blob-log/blob-log.ts'
+import { hasLetter, rangeOf } from '../../src/blob-log/records.ts'
+import { volumes } from '../../src/services/volumes/definition.ts'
+import { SimulatedCluster } from '../support/simulated-cluster.ts'
 
 /** A value repeats its key, and has this size. Null deletes it. */
 type Changes = Record<string, number | null>
