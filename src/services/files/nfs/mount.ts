@@ -2,12 +2,15 @@
  * The procedures of MOUNT (RFC 1813, appendix I). A mount only finds a handle and grants nothing, because
  * each later call is checked too. So no broker keeps a list of mounts.
  */
+import { forEachConcurrently } from '../../../base/semaphore.ts'
 import { hold } from '../../exports/hold.ts'
 import { isName } from '../../exports/names.ts'
-import { FileType, ROOT } from '../state/model.ts'
+import { FileType, NOBODY, ROOT } from '../state/model.ts'
 import { Flavor, type MOUNT } from './messages.ts'
 import type { Call, Handlers } from './rpc.ts'
 import { type FileSystems, Target } from './target.ts'
+
+const EXPORT_QUERIES = 16
 
 export function mountProcedures({ logs, clock }: FileSystems): Handlers<typeof MOUNT.procedures, Call> {
   return {
@@ -26,14 +29,16 @@ export function mountProcedures({ logs, clock }: FileSystems): Handlers<typeof M
     DUMP: async () => [],
     UMNT: async () => ({}),
     UMNTALL: async () => ({}),
-    async EXPORT(_, call) {
-      const exports = []
-      for (const log of await logs.list(false).catch(() => [])) {
-        const asked = new Target(log, ROOT, call, clock).read('getAttributes', { inode: ROOT })
-        if (await asked.catch(() => call.requireTimely()))
-          exports.push({ path: `/${log.name}`, groups: [call.client.host] })
-      }
-      return exports
+    // libnfs asks this during each mount. So it leaves out a file system without a leader, and does not wait.
+    async EXPORT(_, { address, client }) {
+      const root = { inode: ROOT, caller: { uid: NOBODY, gid: NOBODY, groups: [], address } }
+      const names: string[] = []
+      await forEachConcurrently(EXPORT_QUERIES, await logs.list(false).catch(() => []), async log => {
+        client.signal.throwIfAborted()
+        const found = await log.read('getAttributes', root).catch(() => undefined)
+        if (found?.status === 'OK') names.push(log.name)
+      })
+      return names.sort().map(name => ({ path: `/${name}`, groups: [client.host] }))
     },
   }
 }

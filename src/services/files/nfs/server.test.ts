@@ -3,7 +3,7 @@ import { createFileSystem, EVERYBODY, NFS_PORT, playExports } from '../../../../
 import { encodeCall, marked, NfsClient } from '../../../../test/support/nfs-client.ts'
 import type { SimulatedCluster } from '../../../../test/support/simulated-cluster.ts'
 import type { FileSystemMachine } from '../state/machine.ts'
-import { FileType } from '../state/model.ts'
+import { BLOCK_BYTES, FileType } from '../state/model.ts'
 
 const verifier = Buffer.alloc(8)
 const changes = {}
@@ -204,29 +204,35 @@ test('FSSTAT shows the quota or the disk, and on a full disk only deletions work
     { quotaBytes: 1_000 },
   ))
 
-test('any broker takes a handle, a repeated call runs once, and a new leader is only a pause', () =>
-  play(async ({ cluster, log, nfs, root }) => {
-    const [leader] = cluster.leadersOf(log.topic, 1)
-    const [second, third] = cluster.nodes.filter(nodeId => nodeId !== leader)
-    const other = await connect(cluster, second, '10.0.0.8')
-    const folder = { handle: root, name: 'a', changes }
-    const { handle } = await nfs.call('MKDIR', folder, { xid: 7 })
-    expect((await other.call('MKDIR', folder, { xid: 7, user: { stamp: 9 } })).handle).toEqual(handle)
-    expect(await statusOf(other.call('MKDIR', folder, { xid: 7, user: { machine: 'b' } }))).toBe('EXIST')
-    const file = await other.create(root, 'file')
-    const [old, fresh] = [Buffer.alloc(999), Buffer.alloc(999).fill(1, 998)]
-    for (const data of [old, fresh, old]) await other.write(file, 0, data, { xid: 8 })
-    cluster.hosts.get(leader!)!.cutPower()
-    await other.create(root, 'after')
-    expect((await other.call('READ', { handle: file, offset: 0, count: 999 })).data).toEqual(fresh)
+test(
+  'any broker takes a handle, a repeated call runs once, and a new leader is only a pause',
+  { tags: ['system'] },
+  () =>
+    play(async ({ cluster, log, nfs, root }) => {
+      const [leader] = cluster.leadersOf(log.topic, 1)
+      const [second, third] = cluster.nodes.filter(nodeId => nodeId !== leader)
+      const other = await connect(cluster, second, '10.0.0.8')
+      const folder = { handle: root, name: 'a', changes }
+      const { handle } = await nfs.call('MKDIR', folder, { xid: 7 })
+      expect((await other.call('MKDIR', folder, { xid: 7, user: { stamp: 9 } })).handle).toEqual(handle)
+      expect(await statusOf(other.call('MKDIR', folder, { xid: 7, user: { machine: 'b' } }))).toBe('EXIST')
+      const file = await other.create(root, 'file')
+      const [old, fresh] = [Buffer.alloc(999), Buffer.alloc(999).fill(1, 998)]
+      for (const data of [old, fresh, old]) await other.write(file, 0, data, { xid: 8 })
+      cluster.hosts.get(leader!)!.cutPower()
+      await other.create(root, 'after')
+      expect((await other.call('READ', { handle: file, offset: 0, count: 999 })).data).toEqual(fresh)
 
-    cluster.hosts.get(third!)!.cutPower()
-    const began = cluster.client.clock.mono()
-    // Without the controller, the broker cannot know that this file system does not exist.
-    const held = [other.create(root, 'never'), other.call('GETATTR', { handle: Buffer.alloc(24, 1) })]
-    expect(new Set(await Promise.all(held.map(statusOf)))).toEqual(new Set(['the connection has closed']))
-    expect(cluster.client.clock.mono() - began).toBeGreaterThanOrEqual(60_000)
-  }, 3))
+      cluster.hosts.get(third!)!.cutPower()
+      await cluster.pause(5_000)
+      expect(await other.call('EXPORT', {})).toEqual([])
+      const began = cluster.client.clock.mono()
+      // Without the controller, the broker cannot know that this file system does not exist.
+      const held = [other.create(root, 'never'), other.call('GETATTR', { handle: Buffer.alloc(24, 1) })]
+      expect(new Set(await Promise.all(held.map(statusOf)))).toEqual(new Set(['the connection has closed']))
+      expect(cluster.client.clock.mono() - began).toBeGreaterThanOrEqual(60_000)
+    }, 3),
+)
 
 test('the handles of a deleted file system are stale, also when another has its name', () =>
   play(async ({ cluster, log, nfs, root }) => {
@@ -237,3 +243,17 @@ test('the handles of a deleted file system are stale, also when another has its 
     await nfs.create(await nfs.mount('/shared'), 'a')
     expect(await statusOf(nfs.call('GETATTR', { handle: root }))).toBe('STALE')
   }))
+
+test('a write that lets a file grow waits for the sweep of its old bytes', { tags: ['system'] }, () =>
+  play(async ({ nfs, root }) => {
+    const handle = await nfs.create(root, 'a')
+    const offsets = Array.from({ length: 1_600 }, (_, block) => block * BLOCK_BYTES)
+    await Promise.all(offsets.map(offset => nfs.write(handle, offset, Buffer.from('old'))))
+    const offset = offsets.at(-1)!
+    await Promise.all([
+      nfs.call('SETATTR', { handle, changes: { size: 1 } }),
+      nfs.write(handle, offset + 3, Buffer.from('new')),
+    ])
+    expect(String((await nfs.call('READ', { handle, offset, count: 9 })).data)).toBe('\0\0\0new')
+  }),
+)
