@@ -70,7 +70,8 @@ export class Refusal extends Error {
 
 /**
  * Functions by name. Their inputs and outputs travel between brokers as JSON, but for a `Buffer` in the
- * property `data`. So a name and its shapes never change without a feature level.
+ * property `data`. So a name and its shapes never change without a feature level. The input of a query may
+ * offer memory for its output in `into`, which does not travel.
  */
 type Operations<Source> = Readonly<Record<string, (source: Source, input: never) => Promise<unknown>>>
 
@@ -115,7 +116,7 @@ export interface BlobLog<Machine extends BlobMachine> {
   readonly topic: string
   /** The id of its topic. A later log with the same name has another one. */
   readonly id: string
-  /** Runs a command, and resolves when a majority has its records. Only then may the caller change `data`. */
+  /** Runs a command, and resolves when a majority has its records. Once it settles, `data` is free again. */
   readonly write: Call<Machine['commands']>
   readonly read: Call<Machine['queries']>
   /** Opens a view with all writes that have ended before. Close it. */

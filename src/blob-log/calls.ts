@@ -47,8 +47,8 @@ export function decodeResponse(bytes: Buffer): unknown {
 }
 
 function encode(head: object, value?: unknown): Buffer {
-  const data = (value as { data?: Buffer } | null | undefined)?.data
-  const rest = data ? { ...(value as object), data: undefined } : value
+  const { data, into } = (value ?? {}) as { data?: Buffer; into?: Buffer }
+  const rest = data || into ? { ...(value as object), data: undefined, into: undefined } : value
   const json = Buffer.from(JSON.stringify({ head, value: rest, hasData: data !== undefined }))
   const length = Buffer.allocUnsafe(4)
   length.writeUInt32BE(json.length)

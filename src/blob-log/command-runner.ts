@@ -54,6 +54,9 @@ const IN_LOG = Buffer.alloc(0)
 /** Records by their keys in Latin-1. */
 type Records = Map<string, KeyedRecord>
 
+/** A command is late when its caller has been told of a timeout. */
+type Attempt = { readonly isLate: boolean }
+
 export class CommandRunner {
   /** Notified with the key of each value that a command has put, when it is committed. */
   readonly onPut = new Subscribers<[key: Buffer]>()
@@ -74,12 +77,19 @@ export class CommandRunner {
 
   /** Runs a command. Rejects with NOT_COORDINATOR only if it has changed nothing. */
   run<Output>(command: (transaction: Transaction) => Promise<Output>): Promise<Output> {
-    return withinTime(this.#options.clock, TIMEOUT_MS, this.#run(command), timedOut, 'blob-command')
+    const attempt = { isLate: false }
+    const abandon = () => {
+      attempt.isLate = true
+      return timedOut()
+    }
+    return withinTime(this.#options.clock, TIMEOUT_MS, this.#run(command, attempt), abandon, 'blob-command')
   }
 
-  async #run<Output>(command: (transaction: Transaction) => Promise<Output>): Promise<Output> {
-    const deadline = this.#options.clock.mono() + TIMEOUT_MS
-    const { outcome, records, committed } = await this.#turn.run(() => this.#decide(command, deadline))
+  async #run<Output>(
+    command: (transaction: Transaction) => Promise<Output>,
+    attempt: Attempt,
+  ): Promise<Output> {
+    const { outcome, records, committed } = await this.#turn.run(() => this.#decide(command, attempt))
     await committed
     for (const { key, value } of records.values()) if (value) this.onPut.notify(key)
     if (outcome instanceof Refusal) throw outcome
@@ -97,10 +107,10 @@ export class CommandRunner {
     }
   }
 
-  async #decide<Output>(command: (transaction: Transaction) => Promise<Output>, deadline: number) {
+  async #decide<Output>(command: (transaction: Transaction) => Promise<Output>, attempt: Attempt) {
     const { index, room, clock, turnBudget } = this.#options
     await turnBudget.pause()
-    if (clock.mono() >= deadline) throw timedOut()
+    if (attempt.isLate) throw timedOut()
     await this.#prepare()
     const [term, end] = [this.#term, this.#end]
     const tenure = { term, ms: Math.round(clock.mono() - this.#termBeganMs) }
@@ -112,13 +122,13 @@ export class CommandRunner {
       return error
     })
     // The caller has got an error by now, and may have put other bytes into the buffer of `data`.
-    if (clock.mono() >= deadline) throw timedOut()
+    if (attempt.isLate) throw timedOut()
     const { records } = transaction
     if (records.size === 0) return { outcome, records, committed: this.#confirm(term, end) }
     return { outcome, records, ...(await this.#append(transaction, term)) }
   }
 
-  async #append({ records, nowMs: timestamp, offset }: WriteSet, term: number) {
+  async #append({ records, readNames, nowMs: timestamp, offset }: WriteSet, term: number) {
     const { partition, machine, room, pool } = this.#options
     let ref: BufferRef | undefined
     const allocate = (bytes: number) => {
@@ -127,16 +137,17 @@ export class CommandRunner {
     }
     const stamped = Array.from(records.values(), ({ key, value }) => ({ key, value, timestamp }))
     const batch = buildBatch(stamped, { allocate })
+    // A record that is changed in part is often changed again at once. That must not wait for its commit.
+    for (const [name, record] of records)
+      if (record.value && machine.isData(record.key))
+        record.value = readNames.has(name) ? Buffer.from(record.value) : IN_LOG
     const appended = await partition.appendAt(batch, term, offset, ref).finally(() => ref!.release())
     if (!appended) throw new KafkaError('NOT_COORDINATOR')
     room.noteWritten(batch.length)
     this.#end = offset + records.size
     this.#batches.push({ end: this.#end, bytes: batch.length, records })
     this.#unappliedBytes += batch.length
-    for (const [name, record] of records) {
-      if (record.value && machine.isData(record.key)) record.value = IN_LOG
-      this.#unapplied.set(name, record)
-    }
+    for (const [name, record] of records) this.#unapplied.set(name, record)
     return appended
   }
 
@@ -186,6 +197,8 @@ export class CommandRunner {
 /** Collects the records of one command, on top of those that are not applied yet, on top of the index. */
 class WriteSet implements Transaction {
   readonly records: Records = new Map()
+  /** The keys whose values the command has asked for, in Latin-1. */
+  readonly readNames = new Set<string>()
   readonly nowMs: number
   readonly offset: number
   readonly tenure: Transaction['tenure']
@@ -215,7 +228,9 @@ class WriteSet implements Transaction {
   }
 
   async get(key: Buffer): Promise<Buffer | undefined> {
-    const record = this.#find(key)
+    const name = key.toString('latin1')
+    const record = this.#find(name)
+    this.readNames.add(name)
     if (record && record.value !== IN_LOG) return record.value ?? undefined
     if (record) await this.#applyAll()
     return this.#index.get(key)
@@ -229,7 +244,7 @@ class WriteSet implements Transaction {
   }
 
   async has(key: Buffer): Promise<boolean> {
-    const record = this.#find(key)
+    const record = this.#find(key.toString('latin1'))
     return record ? record.value !== null : this.#index.has(key)
   }
 
@@ -257,8 +272,7 @@ class WriteSet implements Transaction {
     this.records.clear()
   }
 
-  #find(key: Buffer): KeyedRecord | undefined {
-    const name = key.toString('latin1')
+  #find(name: string): KeyedRecord | undefined {
     return this.records.get(name) ?? this.#unapplied.get(name)
   }
 }

@@ -50,8 +50,13 @@ export const procedures: Handlers<Omit<typeof NFS.procedures, 'NULL'>, Target> =
   },
   async READ({ offset, count }, target) {
     const length = Math.min(count, TRANSFER_BYTES_MAX)
-    await target.call.reserve(length)
-    const { attributes, data, isEnd } = await target.read('read', { inode: target.inode, offset, length })
+    const into = await target.call.reserve(length)
+    const { attributes, data, isEnd } = await target.read('read', {
+      inode: target.inode,
+      offset,
+      length,
+      into,
+    })
     return { attributes: target.show(attributes), count: data.length, isEnd, data }
   },
   async WRITE({ offset, count, data }, target) {

@@ -46,8 +46,8 @@ export interface Call {
   readonly user: ValueOf<typeof authSys> | undefined
   /** Returns a text that is the same for a call and its repetitions, on any connection. */
   identify(): string
-  /** Waits for memory for a large answer. Call it at most once. */
-  reserve(bytes: number): Promise<void>
+  /** Waits for memory for a large answer, and returns it. Call it at most once. */
+  reserve(bytes: number): Promise<Buffer | undefined>
   /** Closes the connection and throws if the call has been held for too long. */
   requireTimely(): void
 }
@@ -130,6 +130,7 @@ async function answer(record: Memory, client: TcpClient, address: string, server
   let reserved: Memory | undefined
   const reserve = async (bytes: number) => {
     if (bytes > SMALL_BYTES) reserved = await client.allocate(bytes)
+    return reserved?.buffer
   }
   // After the process was stopped, the timer of a retry can run before the timer above.
   const requireTimely = () => {

@@ -19,11 +19,15 @@ const SWEEP_BLOCKS = 512
 /** The blocks of a blob from `next` on must go. */
 type Sweep = Record<'inode' | 'next', number>
 
-export async function read(call: Call<View>, input: Record<'inode' | 'offset' | 'length', number>) {
+export async function read(
+  call: Call<View>,
+  input: Record<'inode' | 'offset' | 'length', number> & { into?: Buffer | undefined },
+) {
   const { offset } = input
   const file = await call.inodes.require(input.inode)
   requireOpen(call.user, file, READ)
-  const data = Buffer.allocUnsafe(Math.max(0, Math.min(input.length, TRANSFER_BYTES_MAX, file.size - offset)))
+  const length = Math.max(0, Math.min(input.length, TRANSFER_BYTES_MAX, file.size - offset))
+  const data = input.into?.subarray(0, length) ?? Buffer.allocUnsafe(length)
   const blocks = blocksOf(offset, data.length)
   data.fill(0)
   await call.view.getEach(

@@ -10,6 +10,7 @@
 import { nextTurn } from '../../../base/clock.ts'
 import { forEachConcurrently, Semaphore } from '../../../base/semaphore.ts'
 import type { BlobReader } from '../../../blob-log/blob-log.ts'
+import { KafkaError } from '../../../protocol/errors.ts'
 import { READ_BYTES_MAX, WRITE_BYTES_MAX } from '../state/blocks.ts'
 import { BLOCK_BYTES } from '../state/header.ts'
 import type { Volume, VolumeMachine } from '../state/machine.ts'
@@ -46,8 +47,9 @@ export class VolumeDisk {
 
   read(offset: number, target: Buffer): Promise<void> {
     return inPieces(offset, target, READ_BYTES_MAX, this.#reads, async (at, piece) => {
-      const { data } = await this.#query(view => view.read('read', this.#range(at, piece.length)))
-      piece.set(data)
+      const range = { ...this.#range(at, piece.length), into: piece }
+      const { data } = await this.#query(view => view.read('read', range))
+      if (data !== piece) piece.set(data)
     })
   }
 
@@ -59,11 +61,9 @@ export class VolumeDisk {
   write(offset: number, bytes: Buffer): Promise<void> {
     const { volume, attachment } = this.#export
     const { address } = this.#session
-    return inPieces(offset, bytes, WRITE_BYTES_MAX, this.#writes, (at, piece) => {
-      // An attempt can outlive its connection, whose memory then has the bytes of another client.
-      const data = Buffer.from(piece)
-      return attachment!.run(epoch => volume.write('write', { address, epoch, offset: at, data }))
-    })
+    return inPieces(offset, bytes, WRITE_BYTES_MAX, this.#writes, (at, data) =>
+      attachment!.run(epoch => volume.write('write', { address, epoch, offset: at, data })),
+    )
   }
 
   /** Turns the whole blocks of a range into zeros. */
@@ -90,7 +90,7 @@ export class VolumeDisk {
     return { offset, length, address: this.#session.address, snapshot: this.#export.snapshot }
   }
 
-  #query<Output>(query: (view: Reader) => Promise<Output>): Promise<Output> {
+  #query<Output>(query: (view: Pick<Reader, 'read'>) => Promise<Output>): Promise<Output> {
     const open = () => {
       this.#nextView = undefined
       return this.#export.volume.open()
@@ -102,6 +102,9 @@ export class VolumeDisk {
       const view = await shared.opened
       try {
         return await query(view)
+      } catch (error) {
+        if (!(error instanceof KafkaError && error.error === 'CORRUPT_MESSAGE')) throw error
+        return await query(this.#export.volume) // which asks the other replicas
       } finally {
         if (--shared.users === 0) view.close()
       }

@@ -72,7 +72,7 @@ export async function trim(
   return { next: page.end }
 }
 
-export async function read(view: View, range: Range): Promise<{ data: Buffer }> {
+export async function read(view: View, range: Range & { into?: Buffer }): Promise<{ data: Buffer }> {
   const { offset, length } = range
   const { header, viewer } = await requireReader(view, range)
   const [first, end] = blocksOf(offset, length)
@@ -84,7 +84,7 @@ export async function read(view: View, range: Range): Promise<{ data: Buffer }> 
       const key = findVisible(versions, header, viewer)
       if (key) found.push([block, key])
     }
-  const data = Buffer.allocUnsafe(length).fill(0)
+  const data = (range.into ?? Buffer.allocUnsafe(length)).fill(0)
   await view.getEach(
     found.map(([, key]) => key),
     (bytes, index) => {
