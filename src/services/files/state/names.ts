@@ -83,7 +83,7 @@ export async function link(call: Call, input: Place & { inode: number }): Promis
 export async function remove(call: Call, input: Place & { isDirectory?: boolean }): Promise<void> {
   const slot = await findSlot(call, input)
   if (isDots(slot.name)) fail(!input.isDirectory ? 'ISDIR' : slot.name === '.' ? 'INVAL' : 'NOTEMPTY')
-  await unlink(call, slot, input.isDirectory ?? false)
+  await unlink(call, slot, requireUnlinkable(call, slot, input.isDirectory ?? false))
 }
 
 export async function rename(
@@ -99,9 +99,10 @@ export async function rename(
   if (isMoved && isDirectory(inode)) await requireOutside(call, to.directory, inode)
   requireRemovable(call.user, from.directory, inode)
   requireRights(call.user, to.directory, WRITE)
+  if (to.inode) requireUnlinkable(call, to, isDirectory(inode))
   // Its entry ".." changes.
   if (isMoved && isDirectory(inode)) requireRights(call.user, inode, WRITE)
-  if (to.inode) await unlink(call, to, isDirectory(inode))
+  if (to.inode) await unlink(call, to, to.inode)
   deleteEntry(call, from)
   // With a new cookie, a program that renames each entry of a listing would never reach the end.
   addEntry(call, { ...to, cookie: to.cookie ?? (isMoved ? undefined : from.cookie) }, inode)
@@ -119,14 +120,18 @@ function addInode({ inodes, user, view }: Call, parent: Inode, type: FileType, w
   return inodes.add({ number: view.offset, type, mode, uid, gid, reference: view.offset }, view.nowMs)
 }
 
-/** Deletes a name, and with the last one its inode. */
-async function unlink(call: Call, slot: Slot, mustBeDirectory: boolean): Promise<void> {
+function requireUnlinkable({ user }: Call, slot: Slot, mustBeDirectory: boolean): Inode {
   const { inode = fail('NOENT') } = slot
-  requireRemovable(call.user, slot.directory, inode)
+  requireRemovable(user, slot.directory, inode)
   if (isDirectory(inode) !== mustBeDirectory) fail(mustBeDirectory ? 'NOTDIR' : 'ISDIR')
-  if (mustBeDirectory && inode.count > 0) fail('NOTEMPTY')
+  return inode
+}
+
+/** Deletes a name, and with the last one its inode. */
+async function unlink(call: Call, slot: Slot, inode: Inode): Promise<void> {
+  if (isDirectory(inode) && inode.count > 0) fail('NOTEMPTY')
   deleteEntry(call, slot)
-  inode.links = mustBeDirectory ? 0 : inode.links - 1
+  inode.links = isDirectory(inode) ? 0 : inode.links - 1
   touch(call, inode)
   if (inode.links === 0 && inode.type === FileType.FILE) await freeBlocks(call.view, inode, 0)
 }

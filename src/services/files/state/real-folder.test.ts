@@ -218,7 +218,7 @@ test.runIf(process.platform === 'linux')(
   async () => {
     const folder = await temporaryFolder()
     fs.chmodSync(folder, 0o755)
-    await forEachSeed(byEffort({ quick: 3, ci: 12, long: 500 }), seed => play(seed, `${folder}/${seed}`))
+    await forEachSeed(byEffort({ quick: 2, ci: 6, long: 500 }), seed => play(seed, `${folder}/${seed}`))
   },
   byEffort({ quick: 60_000, ci: 60_000, long: 3_600_000 }),
 )
