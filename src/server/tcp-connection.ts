@@ -137,7 +137,7 @@ export class TcpConnection implements TcpClient {
     this.#connection.end()
   }
 
-  /** Closes the connection if memory that others need waits for its client. Call it every `STALL_CHECK_MS`. */
+  /** Closes the connection if it stalls with memory that others need. Call it every `STALL_CHECK_MS`. */
   checkProgress(): void {
     const { pendingBytes, sendProgress } = this.#connection
     // A read into other memory waits for the next request, which a client need not send.

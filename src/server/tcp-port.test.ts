@@ -68,7 +68,7 @@ async function inMemory(tcp: TcpHandler) {
     for (const part of parts) connection.send([Buffer.from(part)])
     return Object.assign(seen, { connection })
   }
-  /** Lets time pass, and then so many turns that some megabytes can arrive. */
+  /** Lets time pass, and then enough turns for some megabytes to arrive. */
   async function pass(ms = 0) {
     await clock.advance(ms)
     for (let i = 0; i < 100; i++) await clock.settle()

@@ -111,7 +111,7 @@ async function validCalls(nfs: NfsClient, name: string): Promise<Buffer[]> {
   ]
 }
 
-/** Sends damaged calls in whole records, each of which must get an answer or a close. Then breaks a record. */
+/** Sends damaged calls in whole records, which must get an answer or a close. Then breaks a record. */
 export async function fuzzNfs(ports: ExportPorts, random: Random): Promise<void> {
   const connect = () => NfsClient.connect(ports.network, ports.nfs)
   let nfs = await connect()

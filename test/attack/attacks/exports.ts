@@ -102,10 +102,8 @@ export const exportAttacks: Attack[] = [
     }),
   },
   {
-    name: 'NBD and NFS: clients that never read',
-    play: crowd(10, {
-      nbd: [OPEN, repeated(nbdRequest(NbdCommand.READ, 0, LARGEST), 1_000)],
-      nfs: [repeated(NULL_CALL, 200_000)],
-    }),
+    name: 'NBD: clients that never read',
+    play: crowd(10, { nbd: [OPEN, repeated(nbdRequest(NbdCommand.READ, 0, LARGEST), 1_000)], nfs: [] }),
   },
+  { name: 'NFS: clients that never read', play: crowd(10, { nbd: [], nfs: [repeated(NULL_CALL, 200_000)] }) },
 ]
