@@ -40,6 +40,7 @@ export const isOfImage = oneOf('docker/**')
 export const isLong = oneOf(
   'cluster/{securing,upgrade,upgrade-from-commit}.test.ts',
   'etcd/{h2spec,kube-apiserver,kubernetes,regions}.test.ts',
+  'exports/guest.test.ts',
   'group-protocols/cluster.test.ts',
   'helm/chart.test.ts',
   'mirror-maker/**',
@@ -54,6 +55,7 @@ export const isLong = oneOf(
 export const needsOneBroker = oneOf(
   'cli/**',
   'exchange/**',
+  'exports/**',
   'group-protocols/**',
   'kafka-tools/admin.test.ts',
   'queue/**',
