@@ -22,7 +22,7 @@ export const exportMutants: readonly Mutant[] = [
   },
   {
     breaks: 'a file grows during its truncation',
-    file: 'src/services/files/state/data.ts',
+    file: 'src/services/files/state/blocks.ts',
     text: " fail('SWEEPING')",
     instead: ' return',
   },

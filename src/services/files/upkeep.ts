@@ -1,5 +1,5 @@
 /**
- * The background work of a file system's leader: it sweeps the blocks of large files, and deletes old answers.
+ * The jobs of a file system's leader: it sweeps the blocks of large files, and deletes old answers.
  *
  * Invariant: an answer stays for five minutes of one leader's monotonic clock, so no wall clock can end it.
  */

@@ -1,6 +1,6 @@
 /** Reads and sets the attributes of inodes. */
 import type { View } from '../../../blob-log/blob-log.ts'
-import { resize } from './data.ts'
+import { resize } from './blocks.ts'
 import { type Call, touch } from './inodes.ts'
 import { FileType, fail, type NewAttributes, type Time } from './model.ts'
 import { accessOf, allowedMode, dropPrivileges, isDirectory, requireSettable } from './permissions.ts'
@@ -8,7 +8,7 @@ import { attributesOf, type Inode, readUsage } from './records.ts'
 
 type Target = { readonly inode: number }
 
-export async function getAttributes({ inodes }: Call<View>, { inode }: Target) {
+export async function stat({ inodes }: Call<View>, { inode }: Target) {
   return { attributes: attributesOf(await inodes.require(inode)) }
 }
 
@@ -24,9 +24,9 @@ export async function readLink({ inodes }: Call<View>, input: Target) {
   return { attributes: attributesOf(link), target: link.detail as string }
 }
 
-export async function getUsage(call: Call<View>, input: Target) {
+export async function statFileSystem(call: Call<View>, input: Target) {
   return {
-    ...(await getAttributes(call, input)),
+    ...(await stat(call, input)),
     ...(await readUsage(call.view)),
     quotaBytes: call.quotaBytes,
   }

@@ -1,5 +1,5 @@
 /**
- * Holds the inodes that one command or query uses. A command changes them in place, and saves them at its end.
+ * Holds the inodes that one command or query uses. A command changes them in place, and then saves them.
  *
  * Invariants:
  * - A command has one object for each inode, even if it reaches the inode by two names.

@@ -95,7 +95,7 @@ describe('a creation', () => {
     [{ type: FileType.FIFO }, 'OK'],
     [{ type: FileType.BLOCK }, 'PERM'],
     [{ type: FileType.SYMLINK, target: 'x'.repeat(4_096) }, 'NAMETOOLONG'],
-  ])('of kind %# by a user is answered with the status for it', async (creation, status) => {
+  ])('of %j by a user is answered with %s', async (creation, status) => {
     const files = (await create()).as(1)
     expect(await statusOf(files.send('create', { ...at('a'), type: FileType.FILE, ...creation }))).toBe(
       status,
@@ -173,7 +173,7 @@ test('a full disk refuses new data, and everything that frees space works', asyn
     expect(await statusOf(files.send('link', { inode, ...at('b') }))).toBe('NOSPC')
     await expect(files.add(ROOT, 'b/')).rejects.toThrow('NOSPC')
   })
-  expect(records).toBe(0)
+  expect(records, 'only the answers').toBe(3)
   expect(await statusOf(files.send('setAttributes', { inode, attributes: { size: 1 } }))).toBe('OK')
   expect(await statusOf(files.send('remove', at('a')))).toBe('OK')
 })

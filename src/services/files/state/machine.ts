@@ -1,6 +1,6 @@
 /**
  * The state machine of a file system: the one list of its commands and queries. All of them are pure. Those
- * for clients return a status. Those for operators throw a `Refusal`: NoSuchFileSystem, AlreadyExists, Invalid.
+ * for clients return a status. Those for operators throw a `Refusal`.
  */
 import {
   type BlobLog,
@@ -11,9 +11,9 @@ import {
 } from '../../../blob-log/blob-log.ts'
 import { hasLetter, putJson, readJson } from '../../../blob-log/records.ts'
 import { type ExportRule, toStored } from '../../exports/rules.ts'
-import { access, getAttributes, getUsage, readLink, setAttributes } from './attributes.ts'
+import { access, readLink, setAttributes, stat, statFileSystem } from './attributes.ts'
+import { read, sweep, write } from './blocks.ts'
 import { command, findAnswers, forgetAnswers, query } from './calls.ts'
-import { read, sweep, write } from './data.ts'
 import { list, lookup } from './directories.ts'
 import { Inodes } from './inodes.ts'
 import { FileType, ROOT } from './model.ts'
@@ -37,13 +37,13 @@ export const fileSystemMachine = {
   commands: { initialize, configure, ...repeatable },
   idempotent: new Set(Object.keys(repeatable)),
   queries: {
-    getAttributes: query(getAttributes),
+    getAttributes: query(stat),
     lookup: query(lookup),
     access: query(access),
     readLink: query(readLink),
     read: query(read),
     list: query(list),
-    getUsage: query(getUsage),
+    getUsage: query(statFileSystem),
     describe,
     findAnswers,
   },

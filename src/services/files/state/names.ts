@@ -6,7 +6,7 @@
  * - An inode's number is the offset of the batch that has created it. So none is used twice.
  */
 import { setAttributes, setTimes } from './attributes.ts'
-import { freeBlocks, resize } from './data.ts'
+import { freeBlocks, resize } from './blocks.ts'
 import { addEntry, deleteEntry, findSlot, isDots, type Slot } from './directories.ts'
 import { type Call, requireSpace, touch } from './inodes.ts'
 import {

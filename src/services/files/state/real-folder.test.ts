@@ -126,7 +126,7 @@ function pickStep(random: SeededRandom, client: Client, folder: string): [string
   return [`${verb} ${path} ${to} size ${size} mode ${mode.toString(8)} owner ${uid}:${gid}`, steps[verb]!]
 }
 
-/** Returns the error of a call as a status. No other code of this process runs while it has the user's ids. */
+/** Returns the error of a call as a status. No other code runs while the process has the user's ids. */
 function runAs(user: User, call: () => unknown): string {
   const groups = process.getgroups!()
   try {

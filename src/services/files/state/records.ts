@@ -1,5 +1,5 @@
 /**
- * The records of a file system. docs/formats/file-system.md has their values. A number in a key has six bytes.
+ * The records of a file system. docs/formats/file-system.md has their values. Numbers have six bytes.
  *
  *     h                     the header: address list and quota
  *     u                     the bytes and inodes in use

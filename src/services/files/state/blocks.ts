@@ -128,7 +128,7 @@ async function sweepBlob(transaction: Transaction, inodes: Inodes, blob: number)
   return blocks.length < SWEEP_BLOCKS
 }
 
-/** Fails unless a file may reach a size. The call helps with the file's sweep, so it waits for no other one. */
+/** Fails unless a file may reach a size. The call helps with the file's sweep, and waits for no other. */
 async function prepareSize({ view, inodes }: Call, file: Inode, size: number): Promise<void> {
   if (size > FILE_BYTES_MAX) fail('FBIG')
   if (size > file.size && !(await sweepBlob(view, inodes, file.reference))) fail('SWEEPING')
