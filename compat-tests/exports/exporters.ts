@@ -2,7 +2,7 @@
 import { connect, createServer } from 'node:net'
 import { cliFor } from '../cli/command.ts'
 import { type Cluster, partitionsOf, startCluster, whenInSync } from '../support/cluster.ts'
-import { freePort, until } from '../support/process.ts'
+import { freePort, sleep, until } from '../support/process.ts'
 
 type Ports = Readonly<Record<'nbd' | 'nfs' | 'http', number>>
 
@@ -64,6 +64,14 @@ export class Exporters {
     await this.cluster.node(leader).kill()
     await this.#whenReplaced(topic, leader)
     await this.cluster.node(leader).start()
+  }
+
+  /** Kills all brokers but one, and starts them again after `ms`. */
+  async loseMajority(spared: number, ms: number): Promise<void> {
+    const others = NODE_IDS.filter(id => id !== spared).map(id => this.cluster.node(id))
+    await Promise.all(others.map(node => node.kill()))
+    await sleep(ms)
+    await Promise.all(others.map(node => node.start()))
   }
 
   /** Starts a TCP proxy that leads each new connection to the leader of a topic, or else to any broker. */

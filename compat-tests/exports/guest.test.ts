@@ -5,6 +5,8 @@
 import { cp, mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { NodeNetwork } from '../../src/base/node/node-network.ts'
+import { NfsClient } from '../../test/support/nfs-client.ts'
 import { root as repository } from '../../test/support/source-files.ts'
 import { runOrThrow, sleep, until } from '../support/process.ts'
 import { another, Exporters } from './exporters.ts'
@@ -80,6 +82,9 @@ describe.skipIf(missing)('a volume under Linux', { timeout: PATIENCE_MS }, () =>
       await brokers.killLeader(`__volume.${volume}`, spared)
     }
     await commitMore()
+    // Linux begins to doubt a request after 30 s.
+    await brokers.loseMajority(spared ?? 1, 40_000)
+    await commitMore()
     await guest.run('touch /tmp/stop')
     await writing
     await guest.run(`umount /${volume}; nbd-client -d ${device}`)
@@ -114,6 +119,21 @@ describe.skipIf(missing)('a volume under Linux', { timeout: PATIENCE_MS }, () =>
     await expectWhole('moving', '/dev/nbd3', await commitDuringKills('moving', '/dev/nbd2'))
   })
 
+  test('is lost with its broker under nbd-client, whatever its options, as the guide warns', async () => {
+    await brokers.command('volume create lost --size 1M')
+    const options = ['', '-timeout 60', '-nonetlink', '-nonetlink -timeout 60']
+    const forEach = (script: (device: string, option: string) => string) =>
+      guest.run(options.map((option, index) => script(`/dev/nbd${10 + index}`, option)).join('\n'))
+    const read = (device: string) => `dd if=${device} of=/dev/null count=1 iflag=direct 2>&1 || true`
+    const { nbd } = brokers.portsOf(1)
+    await forEach((device, option) => `nbd-client -N lost -persist ${option} ${HOST} ${nbd} ${device}`)
+    expect((await forEach(read)).match(/1\+0 records in/g)).toHaveLength(options.length)
+    await brokers.cluster.node(1).kill()
+    await brokers.cluster.node(1).start()
+    await sleep(5_000)
+    expect(await forEach(read)).not.toContain('1+0 records in')
+  })
+
   test('frees space with fstrim, and is read-only for a second holder', async () => {
     await brokers.command('volume create thin --size 256M')
     const usedMiB = async () =>
@@ -134,12 +154,13 @@ describe.skipIf(missing)('a volume under Linux', { timeout: PATIENCE_MS }, () =>
 })
 
 describe.skipIf(missing)('a file system under Linux', { timeout: PATIENCE_MS }, () => {
-  const create = (name: string) =>
-    brokers.command(`files create ${name} --allow 127.0.0.1:root --allow ::1:root`)
+  beforeAll(async () => {
+    for (const name of ['shared', 'patient', 'posix', 'fsx', 'trees', 'many'])
+      await brokers.command(`files create ${name} --allow 127.0.0.1:root --allow ::1:root`)
+  })
 
-  /** Mounts a new file system at /mnt with the command that `files mount-command` prints. */
+  /** Mounts a file system at /mnt with the command that `files mount-command` prints. */
   async function mount(name: string, edit = (command: string) => command): Promise<void> {
-    await create(name)
     await guest.run(edit(await brokers.command(`files mount-command ${name}`)))
     onTestFinished(async () => void (await guest.run('umount -l /mnt')))
   }
@@ -171,6 +192,16 @@ describe.skipIf(missing)('a file system under Linux', { timeout: PATIENCE_MS }, 
         echo $i > /mnt/there; [ $(cat /second/there) = $i ]
         echo $i >> /second/back; [ $(tail -n 1 /mnt/back) = $i ]
       done; umount /second`)
+  })
+
+  test('waits for a majority, also after the broker has closed the connection', async () => {
+    await mount('patient')
+    await guest.run('echo before > /mnt/file')
+    const outage = brokers.loseMajority(1, 75_000)
+    await sleep(2_000)
+    const script =
+      'mkdir /mnt/folder; echo after >> /mnt/file; mv /mnt/file /mnt/folder; cat /mnt/folder/file'
+    expect(await Promise.all([guest.run(script), outage])).toEqual(['before\nafter', undefined])
   })
 
   test('passes each test of pjdfstest that NFS-Ganesha passes', async () => {
@@ -216,11 +247,22 @@ describe.skipIf(missing)('a file system under Linux', { timeout: PATIENCE_MS }, 
   })
 
   test(`lists and removes ${FILES} files of one directory while leaders are killed`, async () => {
-    const output = await runDuringKills(
-      'many',
-      `mkdir many; (cd many; seq ${FILES} | xargs touch); ${FORGET}
-      ls many | sort -u | wc -l; rm -r many; ${FORGET}; ls -A`,
-    )
+    // Linux creates the files of a directory one at a time, which would take twice as long as the rest.
+    const nfs = await NfsClient.connect(new NodeNetwork(), {
+      host: '127.0.0.1',
+      port: brokers.portsOf(1).nfs,
+    })
+    const { handle } = await nfs.call('MKDIR', {
+      handle: await nfs.mount('/many'),
+      name: 'many',
+      changes: {},
+    })
+    for (let first = 0; first < FILES; first += 100)
+      await Promise.all(
+        Array.from({ length: 100 }, (_, index) => nfs.create(handle!, `file-${first + index}`)),
+      )
+    nfs.close()
+    const output = await runDuringKills('many', `ls many | sort -u | wc -l; rm -r many; ${FORGET}; ls -A`)
     expect(output).toBe(String(FILES))
     expect(JSON.parse(await brokers.command('files describe many --json'))).toMatchObject({ inodes: 1 })
   })

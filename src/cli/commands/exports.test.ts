@@ -32,7 +32,7 @@ test('a volume is created, changed, rolled back and deleted', async () => {
   expect(await run('volume describe db')).toEqual(
     expect.arrayContaining([
       'allows ::1 127.0.0.0/8',
-      expect.stringMatching(/^command nbd-client -N db\/\$\(hostname\) -persist localhost [1-9]\d+ /),
+      expect.stringMatching(/^command nbd-client -N db\/\$\(hostname\) localhost [1-9]\d+ /),
     ]),
   )
   for (const line of [

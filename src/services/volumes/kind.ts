@@ -30,5 +30,5 @@ export const volumeKind: ExportKind<VolumeMachine> = {
   },
   describe: volume => volume.write('describe', {}),
   commandFor: (name, { scheme, host, port }) =>
-    `nbd-client -N ${name}/$(hostname) -persist${scheme === 'nbds' ? ' -enable-tls' : ''} ${host} ${port} /dev/nbd0`,
+    `nbd-client -N ${name}/$(hostname)${scheme === 'nbds' ? ' -enable-tls' : ''} ${host} ${port} /dev/nbd0`,
 }
