@@ -74,6 +74,16 @@ describe('permissions', () => {
     expect(await statusOf(files.send('write', { inode, offset: 0, data }))).toBe('ACCES')
   })
 
+  test('a sticky directory keeps a name from all but the owners of the file and of the directory', async () => {
+    const files = await create({ uid: 3, mode: 0o1777 })
+    for (const name of 'ab') await files.as(1).add(ROOT, name)
+    await files.as(2).add(ROOT, 'c')
+    expect(await statusOf(files.send('remove', at('a')))).toBe('PERM')
+    expect(await statusOf(files.send('rename', { ...at('c'), ...to('a') }))).toBe('PERM')
+    expect(await statusOf(files.as(1).send('remove', at('a')))).toBe('OK')
+    expect(await statusOf(files.as(3).send('remove', at('b')))).toBe('OK')
+  })
+
   test('a listing has no attributes for a user who may not search the directory', async () => {
     const files = await create()
     const directory = await files.add(ROOT, 'd/', { mode: 0o744 })
@@ -95,7 +105,7 @@ describe('a creation', () => {
     [{ type: FileType.FIFO }, 'OK'],
     [{ type: FileType.BLOCK }, 'PERM'],
     [{ type: FileType.SYMLINK, target: 'x'.repeat(4_096) }, 'NAMETOOLONG'],
-  ])('of %j by a user is answered with %s', async (creation, status) => {
+  ])('of kind %# by a user is answered with the status for it', async (creation, status) => {
     const files = (await create()).as(1)
     expect(await statusOf(files.send('create', { ...at('a'), type: FileType.FILE, ...creation }))).toBe(
       status,
@@ -230,6 +240,14 @@ test('".." follows a directory that moves, and the search for a cycle has a boun
 })
 
 describe('a truncation', () => {
+  test('cuts the last block, so that the file grows with zeros', async () => {
+    const files = await create()
+    const inode = await files.add(ROOT, 'a')
+    await files.send('write', { inode, offset: 0, data })
+    for (const size of [2, 4]) await files.send('setAttributes', { inode, attributes: { size } })
+    expect(String((await files.ask('read', { inode, offset: 0, length: 9 })).data)).toBe('da\0\0')
+  })
+
   test('lets a file grow only after its sweep, so that no old byte returns', async () => {
     const files = await create()
     const inode = await files.add(ROOT, 'a')

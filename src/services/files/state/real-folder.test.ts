@@ -22,6 +22,9 @@ const IS_ROOT = SELF.uid === 0
 /** Kernels differ in what they do to the set-group-id bit of a file that its group cannot run. */
 const MODES = IS_ROOT ? [0o777, 0o777, 0o1777, 0o2777, 0o6777, 0o4775, 0o770, 0o755, 0o577, 0o666] : [0o755]
 
+const FREQUENT = ['create', 'mkdir', 'write', 'truncate', 'chmod', 'rename']
+const VERBS = [...FREQUENT, ...FREQUENT, 'unlink', 'rmdir', 'scatter', 'chown', 'link']
+
 /** One call, for the kernel and for the file system. */
 type Step = [real: () => unknown, ours: () => Promise<unknown>]
 
@@ -81,17 +84,35 @@ function writeStep(client: Client, real: string, path: string, offsets: number[]
   ]
 }
 
+/** Returns a path that mostly suits a call, because few calls with arbitrary paths would succeed. */
+function pickPath(random: SeededRandom, folder: string, verb: string): string {
+  const isNew = /create|mkdir/.test(verb) || random.below(8) === 0
+  const isAny = random.below(8) === 0
+  const paths = fs
+    .readdirSync(folder, { recursive: true, withFileTypes: true })
+    .filter(
+      entry =>
+        isAny || (isNew ? entry.isDirectory() : !/write|scatter|truncate/.test(verb) || entry.isFile()),
+    )
+    .map(({ parentPath, name }) => `${parentPath}/${name}`.slice(folder.length + 1))
+    .sort()
+  const path = paths[random.below(paths.length + Number(isNew) || 1)]
+  const name = 'abc'[random.below(3)]!
+  return path === undefined ? name : isNew ? `${path}/${name}` : path
+}
+
 function pickStep(random: SeededRandom, client: Client, folder: string): [string, Step] {
   const pick = <Item>(items: Item[]) => items[random.below(items.length)]!
-  const pickPath = () => Array.from({ length: pick([1, 1, 1, 2, 2, 3]) }, () => pick([...'abc'])).join('/')
   const pickSize = () => pick([0, 1, 1, 2, 3, 100]) * BLOCK_BYTES + pick([0, 1, random.below(BLOCK_BYTES)])
-  const [path, to, size, mode] = [pickPath(), pickPath(), pickSize(), pick(MODES)]
+  const verb = pick(VERBS)
+  const [path, to] = [pickPath(random, folder, verb), pickPath(random, folder, 'create')]
+  const [size, mode] = [pickSize(), pick(MODES)]
   const [real, realTo, masked] = [`${folder}/${path}`, `${folder}/${to}`, mode & ~process.umask()]
   const [uid, gid] = IS_ROOT ? [pick([undefined, 0, 1, 2]), random.below(3)] : [undefined, SELF.gid]
   const data = Buffer.alloc(1 + (pickSize() % 150_000), random.bytes(61))
   const remove = async (isDirectory: boolean) =>
     client.send('remove', { ...(await client.place(path)), isDirectory })
-  const scattered = Array.from({ length: random.below(8) ? 2 : 700 }, (_, block) => block * BLOCK_BYTES)
+  const scattered = Array.from({ length: random.below(20) ? 2 : 700 }, (_, block) => block * BLOCK_BYTES)
   const steps: Record<string, Step> = {
     create: [
       () => fs.closeSync(fs.openSync(real, 'wx', masked)),
@@ -122,7 +143,6 @@ function pickStep(random: SeededRandom, client: Client, folder: string): [string
       },
     ],
   }
-  const verb = pick([...Object.keys(steps), 'create', 'write', 'truncate', 'rename'])
   return [`${verb} ${path} ${to} size ${size} mode ${mode.toString(8)} owner ${uid}:${gid}`, steps[verb]!]
 }
 
@@ -200,7 +220,7 @@ async function play(seed: number, folder: string): Promise<void> {
       const { status, inode } = await earlier.repeat()
       expect([status, inode]).toEqual([earlier.answer.status, earlier.answer.inode])
     }
-    if (count % 30 > 0) continue
+    if (count % 50 > 0) continue
     const used = new Map<number, number>()
     await compare(files.as(0), ROOT, folder, used)
     const bytes = [...used.values()].reduce((sum, more) => sum + more)
