@@ -101,7 +101,7 @@ test('a MKDIR that is repeated after a power cut at any moment succeeds, and mak
       await cluster.start(1)
       nfs = await connect()
       const copies = await Promise.all([nfs, await connect()].map(make))
-      expect(copies[0].handle).toEqual(copies[1].handle)
+      expect(copies[0]!.handle).toEqual(copies[1]!.handle)
       expect(await nfs.list(handle)).toHaveLength(xid + 3)
     }
   }))
