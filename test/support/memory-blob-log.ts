@@ -1,6 +1,6 @@
 /**
- * Runs the commands and queries of a state machine on a sorted map, and counts their work. It is as strict as the
- * contract of a blob log: a scan does not see the command's own changes, and arguments pass through JSON.
+ * Runs the commands and queries of a state machine on a sorted map, and counts their work. It is as strict
+ * as a blob log: a scan does not see the command's own changes, and arguments pass through JSON.
  */
 import type { BlobLog, BlobMachine, Transaction, View } from '../../src/blob-log/blob-log.ts'
 
