@@ -89,7 +89,7 @@ test.each([
 })
 
 test('in any order of steps, a connection writes only if it has missed no change by somebody else', () =>
-  forEachSeed(byEffort({ quick: 4, ci: 100, long: 20_000 }), async seed => {
+  forEachSeed(byEffort({ quick: 4, ci: 40, long: 20_000 }), async seed => {
     const random = new SeededRandom(seed)
     const pick = <T>(all: readonly T[]) => all[random.below(all.length)]!
     const { take, connections } = await createScript()

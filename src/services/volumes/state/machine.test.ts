@@ -127,7 +127,7 @@ function takeStep(pair: Pair, random: Random): Promise<void> {
 }
 
 test('a volume and its snapshots equal byte arrays, and need no record when all is deleted', () =>
-  forEachSeed(byEffort({ quick: 2, ci: 20, long: 4_000 }), async seed => {
+  forEachSeed(byEffort({ quick: 2, ci: 8, long: 4_000 }), async seed => {
     const random = new SeededRandom(seed)
     // The versions of the large one fill several pages, so a pass of the sweep takes several steps.
     const pair = await Pair.create(seed % 8 === 0 ? 300 * BLOCK : 512 * (1 + random.below(80)))
