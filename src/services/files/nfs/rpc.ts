@@ -178,7 +178,9 @@ async function dispatch(
   const procedure = program[body.procedure]
   if (!procedure) return accepted({ kind: 'PROC_UNAVAIL' })
   const bytes = reader.bytes.subarray(reader.position)
-  const args = attempt(() => reader.last(procedure.args))
+  // Some clients send bytes after the arguments. A large record must not, or a READ could hold memory twice.
+  const isSmall = reader.bytes.length <= SMALL_BYTES
+  const args = attempt(() => (isSmall ? procedure.args.read(reader) : reader.last(procedure.args)))
   if (!args) return accepted({ kind: 'GARBAGE_ARGS' })
   const identify = () => {
     const rest = crc32c(bytes, Math.min(HASHED_BYTES, bytes.length), bytes.length)

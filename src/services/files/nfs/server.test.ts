@@ -154,6 +154,9 @@ test('RPC refuses what is not served, joins fragments, and closes a connection t
       marked(call.subarray(7)),
     ]
     expect((await nfs.exchange(1, Buffer.concat(fragments))).word()).toBe(0)
+    // Some clients send bytes after the arguments.
+    const padded = (bytes: number) => nfs.exchange(1, marked(Buffer.concat([call, Buffer.alloc(bytes)])))
+    expect([(await padded(16)).word(), await statusOf(padded(1_024))]).toEqual([0, 'GARBAGE_ARGS'])
     const endless = Buffer.alloc(4 * 1_024)
     for (const bytes of [
       Buffer.from('GET / HTTP/1.1'),
