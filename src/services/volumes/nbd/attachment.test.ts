@@ -62,6 +62,17 @@ test('the same holder takes over at once, and another one after the lease, which
     expect(String(await (await open('db/a')).read(0, 3))).toBe('aba')
   }))
 
+test('a holder that connects again keeps its lease, even if it only reads', () =>
+  playNbd(async ({ open, cluster }) => {
+    const old = await open('db/a')
+    await old.write(0, A)
+    old.destroy()
+    const next = await open('db/a')
+    await cluster.pause(25_000)
+    expect((await open('db/b')).isReadOnly).toBe(true)
+    await next.write(0, B)
+  }))
+
 test('a write that has stalled on its way to the leader cannot land on newer data', () =>
   playNbd(
     async scene => {

@@ -26,6 +26,7 @@ export class Attachment {
   /** Undefined if the next command must attach first. */
   #epoch: Promise<number> | undefined
   #renewal: Timer | undefined
+  #isAttached = false
   /** Whether the log may have an attachment of this connection. */
   isUsed = false
 
@@ -72,24 +73,27 @@ export class Attachment {
   async #attach(): Promise<number> {
     this.isUsed = true
     const { epoch } = await this.#session.hold(() => this.#volume.write('attach', this.#claim))
-    if (!this.#renewal && !this.#session.client.signal.aborted) {
-      this.#log({ event: 'volume-attached' }, 'attached')
-      this.#renewSoon()
-    }
+    if (!this.#isAttached) this.#log({ event: 'volume-attached' }, 'attached')
+    this.#isAttached = true
     return epoch
   }
 
-  /** A renewal does not wait for the one before it, which may hang at a leader that is gone. */
-  #renewSoon(): void {
+  /**
+   * Renewals begin before the first write, because the holder may have a lease from a broken connection.
+   * A renewal does not wait for the one before it, which may hang at a leader that is gone.
+   */
+  renewSoon(): void {
     const session = this.#session
+    if (session.client.signal.aborted) return
     const renew = async () => {
-      this.#renewSoon()
+      const wasAttached = this.#isAttached
+      this.renewSoon()
       try {
         session.require('WRITE', this.#volume.name)
         await this.#volume.write('renew', this.#claim)
       } catch (error) {
         const isLost = !(error instanceof KafkaError) || error.error === 'UNKNOWN_TOPIC_ID'
-        if (isLost && this.#renewal) session.expel(this.#volume.name, error as Error)
+        if (isLost && wasAttached && this.#renewal) session.expel(this.#volume.name, error as Error)
       }
     }
     this.#renewal = session.host.clock.after(RENEWAL_MS, renew, 'volume-renewal')

@@ -39,7 +39,9 @@ export class Catalogue {
     for (const [left, id] of [...this.#leaving]) if (id === volume.id) await left
     const { size, connection } = await session.hold(() => volume.write(command, { holder, address }))
     if (connection === undefined) return { volume, size }
-    return { volume, size, attachment: new Attachment(session, volume, { holder, connection, address }) }
+    const attachment = new Attachment(session, volume, { holder, connection, address })
+    if (command === 'open') attachment.renewSoon()
+    return { volume, size, attachment }
   }
 
   /** Yields the names of the volumes and snapshots that a client may read. */

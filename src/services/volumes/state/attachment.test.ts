@@ -53,6 +53,8 @@ test.each([
   ['a goodbye ends the lease', 'detach a1, write a1 StaleEpoch, attach a1 Fenced, open b1, attach b1'],
   ['a holder that has said goodbye may return', 'detach a1, open b1, attach b1, detach b1, open a2'],
   ['a holder keeps the volume after its lease if nobody asks', 'wait, wait, write a1, renew a1'],
+  ['a newer connection renews before it attaches', 'open a2, wait, renew a2, wait, open b1 ReadOnly'],
+  ['only the holder renews', 'wait, wait, open b1, renew b1 Fenced, open a2, detach a1, renew a2 Fenced'],
   ['a new leader grants a whole lease', 'wait, elect, wait, open b1 ReadOnly, wait, open b1, attach b1'],
   ['a renewal in time keeps another holder out', 'wait, wait, open b1, renew a1, attach b1 Fenced'],
   [

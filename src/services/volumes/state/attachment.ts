@@ -66,18 +66,21 @@ export async function attach(transaction: Transaction, claim: Claim): Promise<{ 
   return { epoch }
 }
 
-/** Extends the lease of the attached connection. */
+/** Extends the lease. A newer connection of the holder may too, because it attaches only when it writes. */
 export async function renew(transaction: Transaction, claim: Claim): Promise<void> {
   const header = await requireHeader(transaction)
   requireRule(header, claim.address, true)
-  if (!isAttached(header, claim)) refuse('Fenced', 'the connection has lost the volume')
+  const { holder, connection, renewed } = header.attachment
+  if (!renewed || holder !== claim.holder || connection > claim.connection)
+    refuse('Fenced', 'the connection has lost the volume')
   putHeader(transaction, { ...header, attachment: { ...header.attachment, renewed: transaction.tenure } })
 }
 
 /** Ends the attachment of a connection, if it has one. */
 export async function detach(transaction: Transaction, claim: Claim): Promise<void> {
   const header = await requireHeader(transaction)
-  if (isAttached(header, claim)) putHeader(transaction, ended(transaction, header))
+  const { connection, renewed } = header.attachment
+  if (renewed && connection === claim.connection) putHeader(transaction, ended(transaction, header))
 }
 
 /** Lets the fenced holders in again. With `isForced`, the present holder is fenced in their place. */
@@ -101,10 +104,6 @@ export function hasLease({ tenure }: Transaction, { renewed }: Attachment): bool
 
 export async function readFenced(view: View): Promise<string[]> {
   return (await readJson<string[]>(view, FENCED)) ?? []
-}
-
-function isAttached({ attachment }: Header, { connection }: Claim): boolean {
-  return attachment.connection === connection && attachment.renewed !== undefined
 }
 
 function ended({ offset }: Transaction, header: Header): Header {
