@@ -26,7 +26,7 @@ import { type LogFields, silentLogger } from '../base/logger.ts'
 import { SeededRandom } from '../base/random.ts'
 
 const ROUNDS = casesByEffort({ quick: 10, ci: 100, long: 3_000 })
-const FAIR_EVENTS = ['client-dropped', 'volume-refused', 'volume-fenced']
+const FAIR_EVENTS = ['client-dropped', 'mount-refused', 'volume-refused', 'volume-fenced']
 
 /** Plays an attack from one machine. `check` shows that another machine is served. */
 function play(attack: (ports: ExportPorts, check: () => Promise<void>) => Promise<void>) {

@@ -35,12 +35,10 @@ test('a volume is created, changed, rolled back and deleted', async () => {
       expect.stringMatching(/^command nbd-client -N db\/\$\(hostname\) localhost [1-9]\d+ /),
     ]),
   )
-  for (const line of [
-    'resize db 2GiB',
-    'allow db --allow fd00::/8:ro --allow 10.0.0.7',
-    'release db --force',
-  ])
+  for (const line of ['resize db 2GiB', 'allow db --allow fd00::/8:ro --allow 10.0.0.7'])
     await run(`volume ${line}`)
+  expect(await run('volume release db')).toEqual(['volume db has no fenced holders now'])
+  expect(await run('volume release db --force')).toEqual(['volume db has no holder now'])
   for (const name of ['one', 'two', 'three']) await run(`volume snapshot db ${name}`)
   await run('volume delete-snapshot db one')
   for (const line of ['rollback db two', 'delete-snapshot db two', 'delete db'])

@@ -59,7 +59,11 @@ export function register(program: Command, terminal: Terminal): void {
     rollback,
   ).option('--yes', 'do not ask')
   add('release', 'let the holders that have lost it attach again; unmount it there first', run =>
-    run.change('release', { isForced: run.options.force }, 'is released'),
+    run.change(
+      'release',
+      { isForced: run.options.force },
+      run.options.force ? 'has no holder now' : 'has no fenced holders now',
+    ),
   ).option('--force', 'also take it from its present holder, whose writes then fail')
   addDelete()
 }

@@ -114,3 +114,12 @@ test('a long list comes in pages', () =>
       isTruncated: false,
     })
   }))
+
+test('the command names an address from which the address list lets a client in', () =>
+  playExports(async scene => {
+    const call = callerOf(scene)
+    await call('PUT /volumes/db', SIZE)
+    expect((await call('GET /volumes/db')).command).toContain(' localhost 10809 ')
+    await call('POST /volumes/db/configure', { rules: [{ range: '::1' }, { range: '10.0.0.0/24' }] })
+    expect((await call('GET /volumes/db')).command).toContain(' broker-1 10809 ')
+  }))

@@ -10,7 +10,7 @@
 import * as v from 'valibot'
 import { withinTime } from '../../base/clock.ts'
 import type { HttpRequest } from '../../base/http.ts'
-import { ipPrefixOf } from '../../base/ip-address.ts'
+import { ipPrefixOf, isLoopbackIp } from '../../base/ip-address.ts'
 import { type BlobLog, type BlobLogs, type BlobMachine, Refusal } from '../../blob-log/blob-log.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { Operation } from '../../security/acl.ts'
@@ -105,7 +105,10 @@ export class Operator implements ExportAccess {
     const { membership } = host
     const endpoint = membership.members().find(({ nodeId }) => nodeId === membership.nodeId)?.endpoints[0]
     const asked = URL.parse(`http://${this.#header('host') ?? 'localhost'}`)?.hostname.replace(/[[\]]/g, '')
-    const command = endpoint ? kind.commandFor(name, { ...endpoint, host: endpoint.host || `${asked}` }) : ''
+    // Under the broker's public name, a client on its machine would not have a loopback address.
+    const isLocal = state.rules.every(({ range }) => isLoopbackIp(range))
+    const server = isLocal ? 'localhost' : endpoint?.host || `${asked}`
+    const command = endpoint ? kind.commandFor(name, { ...endpoint, host: server }) : ''
     return { name, ...state, ...usage, command }
   }
 

@@ -70,6 +70,7 @@ export interface RpcServer {
   /** The procedures of each program, by their numbers. */
   readonly programs: ReadonlyMap<number, readonly Procedure[]>
   readonly bytes: { received: number; sent: number }
+  onOtherVersion(client: TcpClient, version: number): void
 }
 
 type Memory = Awaited<ReturnType<TcpClient['allocate']>>
@@ -162,7 +163,7 @@ async function answer(record: Memory, client: TcpClient, address: string, server
 async function dispatch(
   { xid, rpcVersion }: ValueOf<typeof callHead>,
   reader: Reader,
-  { programs }: RpcServer,
+  { programs, onOtherVersion }: RpcServer,
   call: Omit<Call, 'user' | 'identify'>,
 ): Promise<Reply> {
   if (rpcVersion !== 2) return { body: { kind: 'denied', status: { kind: 'RPC_MISMATCH', low: 2, high: 2 } } }
@@ -174,7 +175,10 @@ async function dispatch(
     return { body: { kind: 'denied', status: { kind: 'AUTH_ERROR', why: 'BADCRED' } } }
   const program = programs.get(body.program)
   if (!program) return accepted({ kind: 'PROG_UNAVAIL' })
-  if (body.version !== VERSION) return accepted({ kind: 'PROG_MISMATCH', low: VERSION, high: VERSION })
+  if (body.version !== VERSION) {
+    onOtherVersion(call.client, body.version)
+    return accepted({ kind: 'PROG_MISMATCH', low: VERSION, high: VERSION })
+  }
   const procedure = program[body.procedure]
   if (!procedure) return accepted({ kind: 'PROC_UNAVAIL' })
   const bytes = reader.bytes.subarray(reader.position)

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { createFileSystem, EVERYBODY, NFS_PORT, playExports } from '../../../../test/support/export-scene.ts'
 import { encodeCall, marked, NfsClient } from '../../../../test/support/nfs-client.ts'
 import type { SimulatedCluster } from '../../../../test/support/simulated-cluster.ts'
+import { silentLogger } from '../../../base/logger.ts'
 import type { FileSystemMachine } from '../state/machine.ts'
 import { BLOCK_BYTES, FileType } from '../state/model.ts'
 
@@ -260,3 +261,22 @@ test('a write that lets a file grow waits for the sweep of its old bytes', { tag
     expect(String((await nfs.call('READ', { handle, offset, count: 9 })).data)).toBe('\0\0\0new')
   }),
 )
+
+test('the log says why a client cannot mount, and which address the broker sees', async () => {
+  const lines: string[] = []
+  const logger = { ...silentLogger, limited: (_: string, __: object, text: string) => void lines.push(text) }
+  await playExports(
+    async ({ cluster }) => {
+      const { nfs } = await mounted(cluster)
+      await createFileSystem(cluster, 'foreign', { rules: [{ range: '10.9.0.0/16' }] })
+      for (const path of ['/foreign', '/typo']) await statusOf(nfs.mount(path))
+      await statusOf(nfs.call('NULL', {}, { header: { version: 4 } }))
+    },
+    { logger },
+  )
+  expect(lines).toEqual([
+    expect.stringMatching(/10.0.0.7 of NFS cannot mount "\/foreign": the address list lacks/),
+    expect.stringMatching(/"\/typo": there is no such file system/),
+    expect.stringMatching(/asks for version 4/),
+  ])
+})

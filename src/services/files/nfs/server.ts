@@ -2,7 +2,7 @@
 import { type BlobLogs, Refusal } from '../../../blob-log/blob-log.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import type { ServiceHost } from '../../service.ts'
-import type { TcpHandler } from '../../tcp-client.ts'
+import type { TcpClient, TcpHandler } from '../../tcp-client.ts'
 import type { FileSystemMachine } from '../state/machine.ts'
 import { MOUNT, NFS, type Status } from './messages.ts'
 import { mountProcedures } from './mount.ts'
@@ -11,6 +11,17 @@ import { type Call, type Messages, serveRpc } from './rpc.ts'
 import { FileSystems } from './target.ts'
 
 type Host = Pick<ServiceHost, 'clock' | 'logger' | 'metrics'>
+
+const MOUNT_ADVICE: Readonly<Record<string, string>> = {
+  ACCES: "the address list lacks the client, or a folder's mode forbids it: see `loggerhead files describe`",
+  NOENT: 'there is no such file system or folder: see `loggerhead files list`',
+}
+
+/** A client learns only a status, and cannot tell which address the broker has seen. */
+function logRefusal(logger: Host['logger'], { host }: TcpClient, cause: string, text: string): void {
+  const fields = { event: 'mount-refused', client: host }
+  logger.limited(`mount ${cause}`, fields, `the client ${host} of NFS ${text}`, 'info')
+}
 
 export function openNfs({ clock, logger, metrics }: Host, logs: BlobLogs<FileSystemMachine>): TcpHandler {
   const systems = new FileSystems(logs, clock)
@@ -32,6 +43,10 @@ export function openNfs({ clock, logger, metrics }: Host, logs: BlobLogs<FileSys
         const outcome = await run(name, args as never, call).catch(error => statusOf(error, name))
         // MOUNT does not know STALE.
         const result = name === 'MNT' && outcome === 'STALE' ? 'NOENT' : outcome
+        if (name === 'MNT' && typeof result === 'string') {
+          const path = JSON.stringify((args as { path: string }).path)
+          logRefusal(logger, call.client, result, `cannot mount ${path}: ${MOUNT_ADVICE[result] ?? result}`)
+        }
         const key = `${name} ${typeof result === 'string' ? result : 'OK'}`
         counts.set(key, (counts.get(key) ?? 0) + 1)
         return result
@@ -48,6 +63,13 @@ export function openNfs({ clock, logger, metrics }: Host, logs: BlobLogs<FileSys
       tableOf(MOUNT.procedures, (name, args, call) => mount[name as keyof typeof mount](args, call)),
     ],
   ])
+  const onOtherVersion = (client: TcpClient, version: number) =>
+    logRefusal(
+      logger,
+      client,
+      'version',
+      `asks for version ${version}: see \`loggerhead files mount-command\``,
+    )
   const bytes = { received: 0, sent: 0 }
   let connections = 0
   metrics.counter(
@@ -64,6 +86,6 @@ export function openNfs({ clock, logger, metrics }: Host, logs: BlobLogs<FileSys
   metrics.gauge('loggerhead_files_connections', 'Open connections of NFS clients.', () => connections)
   return client => {
     connections++
-    return serveRpc(client, { clock, programs, bytes }).finally(() => connections--)
+    return serveRpc(client, { clock, programs, bytes, onOtherVersion }).finally(() => connections--)
   }
 }

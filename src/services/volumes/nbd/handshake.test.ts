@@ -4,6 +4,7 @@ import { createVolume, exportListeners, NBD_PORT } from '../../../../test/suppor
 import { be, NbdClient, NbdOption } from '../../../../test/support/nbd-client.ts'
 import { DB_BYTES, outcomeOf, playNbd } from '../../../../test/support/nbd-scene.ts'
 import { SimulatedCluster } from '../../../../test/support/simulated-cluster.ts'
+import { silentLogger } from '../../../base/logger.ts'
 import { FeatureLevel, OWN_LEVELS } from '../../../cluster/metadata/feature-level.ts'
 
 const { EXPORT_NAME, ABORT, LIST, STARTTLS, GO, STRUCTURED_REPLY, LIST_META_CONTEXT, SET_META_CONTEXT } =
@@ -116,3 +117,19 @@ test('a client without a certificate has the rights of ANONYMOUS, also after it 
     },
     { settings: { ...AUTHORIZER, 'allow.everyone.if.no.acl.found': true } },
   ))
+
+test('logs why a client is refused, and that a holder can only read', async () => {
+  const lines: string[] = []
+  const logger = { ...silentLogger, limited: (_: string, __: object, text: string) => void lines.push(text) }
+  await playNbd(
+    async ({ open }) => {
+      await (await open('db/a')).write(0, Buffer.of(1))
+      for (const name of ['db', 'db/b', 'bd']) await outcomeOf(open(name))
+    },
+    { logger },
+  )
+  expect(lines).toEqual([
+    expect.stringMatching(/10.0.0.1 of NBD can only read db\/b: another holder/),
+    expect.stringMatching(/10.0.0.1 of NBD was refused: there is no volume bd/),
+  ])
+})

@@ -85,14 +85,12 @@ export class Handshake {
         if (agreement || this.#option === Option.ABORT) return agreement
       } catch (error) {
         if (!(error instanceof Refusal || error instanceof KafkaError)) throw error
-        const type = ERRORS[error instanceof Refusal ? error.code : error.error] ?? Reply.ERR_POLICY
+        const code = error instanceof Refusal ? error.code : error.error
         // Few clients show the message, and EXPORT_NAME has no place for one.
-        if (this.#option === Option.GO || this.#option === Option.EXPORT_NAME) {
-          const fields = { event: 'volume-refused', client: client.host }
-          host.logger.limited(`nbd ${type}`, fields, `a client of NBD was refused: ${error.message}`, 'info')
-        }
+        if (this.#option === Option.GO || this.#option === Option.EXPORT_NAME)
+          this.#logRefusal(code, `was refused: ${error.message}`)
         if (this.#option === Option.EXPORT_NAME) return undefined
-        await this.#reply(type, Buffer.from(error.message))
+        await this.#reply(ERRORS[code] ?? Reply.ERR_POLICY, Buffer.from(error.message))
       }
     }
     throw new ProtocolViolation(`the client has sent ${OPTIONS_MAX} options, and has chosen no export`)
@@ -149,7 +147,16 @@ export class Handshake {
   async #open(name: string): Promise<Agreement> {
     const command = this.#option === Option.INFO ? 'probe' : 'open'
     const exported = await this.#catalogue.open(this.#session, name, command)
+    // The client can only say "permission denied", or "read-only".
+    if (command === 'open' && name.includes('/') && !exported.attachment)
+      this.#logRefusal('read-only', `can only read ${name}: another holder has it, or it may not write`)
     return { ...exported, isStructured: this.#isStructured, hasAllocation: this.#allocationOf === name }
+  }
+
+  #logRefusal(cause: string, text: string): void {
+    const { client, host } = this.#session
+    const fields = { event: 'volume-refused', client: client.host }
+    host.logger.limited(`nbd ${cause}`, fields, `the client ${client.host} of NBD ${text}`, 'info')
   }
 
   async #startTls(data: Buffer): Promise<void> {

@@ -79,7 +79,8 @@ export function putHeader(transaction: Transaction, header: Header): void {
 /** Returns the rule for a client's address, which is a result of `ipPrefixOf`. */
 export function requireRule({ rules }: Header, address: string, isWrite = false): StoredRule {
   const rule = findRule(rules, address)
-  if (!rule) refuse('AccessDenied', "the volume's list does not have the address of the client")
+  if (!rule)
+    refuse('AccessDenied', "the volume's list lacks the client's address: see `loggerhead volume allow`")
   if (isWrite && rule.isReadOnly) refuse('AccessDenied', 'the address of the client may only read')
   return rule
 }

@@ -55,7 +55,10 @@ export async function rollback(transaction: Transaction, { name }: Named): Promi
   const header = await requireHeader(transaction)
   const { generation } = await requireSnapshot(transaction, name)
   if (hasLease(transaction, header.attachment))
-    refuse('InUse', `${header.attachment.holder} holds the volume: disconnect it first`)
+    refuse(
+      'InUse',
+      `${header.attachment.holder} holds the volume: disconnect it, or wait until its lease has ended`,
+    )
   const later = (await listSnapshots(transaction)).filter(one => one.generation > generation)
   for (const one of later) transaction.delete(snapshotKey(one.name))
   await change(transaction, {
