@@ -103,7 +103,7 @@ export interface BlobReader<Machine extends BlobMachine> {
  *     LEADER_NOT_AVAILABLE, NOT_ENOUGH_REPLICAS   nothing was done
  *     KAFKA_STORAGE_ERROR                         the disk is full, or has failed
  *     UNKNOWN_TOPIC_ID                            the log is deleted
- *     CORRUPT_MESSAGE                             a data record is damaged: for `read`, on all replicas
+ *     CORRUPT_MESSAGE                             a data record is damaged, and no replica has helped
  *     any other                                   a command may have run
  *
  * @example

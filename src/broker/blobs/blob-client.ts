@@ -28,6 +28,7 @@ const UNKNOWN = new Set<number>([
   ErrorCode.REPLICA_NOT_AVAILABLE,
 ])
 
+const isUnknown = (error: KafkaError) => UNKNOWN.has(error.code)
 const isDamage = (error: unknown) => error instanceof KafkaError && error.error === 'CORRUPT_MESSAGE'
 
 /** The ways to the replicas of a blob log. */
@@ -61,7 +62,10 @@ export class BlobClient implements BlobLog<BlobMachine> {
   }
 
   write<Output>(name: string, input: unknown): Promise<Output> {
-    return this.#retry(() => this.#askLeader({ type: 'write', name }, input), this.#idempotent.has(name))
+    // A command that meets damage has changed nothing. Its leader hands over to another replica.
+    const mayRepeat = (error: KafkaError) =>
+      isDamage(error) ? this.#voters.length > 1 : isUnknown(error) && this.#idempotent.has(name)
+    return this.#retry(() => this.#askLeader({ type: 'write', name }, input), mayRepeat)
   }
 
   read<Output>(name: string, input: unknown): Promise<Output> {
@@ -122,9 +126,8 @@ export class BlobClient implements BlobLog<BlobMachine> {
 
   /** Lets the other replicas answer a query that has met damage. One good copy is enough. */
   async #askOthers(request: BlobRequest, input: unknown, damage: unknown): Promise<unknown> {
-    const { metadata, nodeId: ownId } = this.#context.cluster
-    for (const { nodeId } of metadata.findTopicById(this.id)?.partitions[0]?.voters ?? []) {
-      if (nodeId === ownId) continue
+    for (const { nodeId } of this.#voters) {
+      if (nodeId === this.#context.cluster.nodeId) continue
       try {
         return await this.#routes.call(nodeId, this.id, request, input)
       } catch (error) {
@@ -132,6 +135,10 @@ export class BlobClient implements BlobLog<BlobMachine> {
       }
     }
     throw damage
+  }
+
+  get #voters() {
+    return this.#context.cluster.metadata.findTopicById(this.id)?.partitions[0]?.voters ?? []
   }
 
   #leaderId(): number {
@@ -145,17 +152,18 @@ export class BlobClient implements BlobLog<BlobMachine> {
   }
 
   /** Calls `attempt` until a leader has answered. */
-  async #retry<Output>(attempt: () => Promise<unknown>, isIdempotent = true): Promise<Output> {
+  async #retry<Output>(attempt: () => Promise<unknown>, mayRepeat = isUnknown): Promise<Output> {
     const { clock } = this.#context
     for (let deadline: number | undefined; ; await pause(clock, RETRY_MS, 'await-leader')) {
       try {
         return (await attempt()) as Output
       } catch (error) {
-        const code = error instanceof KafkaError ? error.code : ErrorCode.NONE
-        if (!NOT_DONE.has(code) && !(isIdempotent && UNKNOWN.has(code))) throw error
+        if (!(error instanceof KafkaError && (NOT_DONE.has(error.code) || mayRepeat(error)))) throw error
         deadline ??= clock.mono() + LEADERLESS_MS
         if (clock.mono() >= deadline)
-          throw new KafkaError('LEADER_NOT_AVAILABLE', `${this.topic} has no leader`)
+          throw isDamage(error)
+            ? error
+            : new KafkaError('LEADER_NOT_AVAILABLE', `${this.topic} has no leader`)
       }
     }
   }

@@ -122,3 +122,32 @@ test('the loss of the leader and of the majority is a pause, for requests and fo
     },
     { brokers: 3 },
   ))
+
+test.each([
+  [1, 'ok'],
+  [3, 'EIO'],
+])(
+  'with %i of 3 copies damaged, first that of the leader, a write of a part of the block ends with %s',
+  (copies, outcome) =>
+    playNbd(
+      async scene => {
+        const { cluster } = scene
+        await (await scene.open('db/a')).write(0, Buffer.alloc(65_536, 'a'))
+        // Only a broker that has started again reads the block from its disk.
+        for (const nodeId of [1, 2, 3]) {
+          await cluster.brokers.get(nodeId)!.close()
+          await cluster.start(nodeId)
+        }
+        await cluster.pause(5_000)
+        const [leader, nodeId] = await rolesOf(scene)
+        const disk = await scene.open('db/a', { nodeId })
+        for (const id of [leader, nodeId, 6 - leader - nodeId].slice(0, copies)) {
+          const [partition] = cluster.brokers.get(id)!.context.cluster.partitions.ofTopic('__volume.db')
+          cluster.hosts.get(id)!.disk.flip(partition!.log.segments[0]!.path, 30_000)
+        }
+        expect(await outcomeOf(disk.write(1, B))).toMatch(outcome)
+        if (outcome === 'ok') expect(String(await disk.read(0, 3))).toBe('aba')
+      },
+      { brokers: 3 },
+    ),
+)
