@@ -128,8 +128,10 @@ function replace(
   const older = versions.filter(version => version.generation < generation)
   const newest = { key: blockKey(block, generation), generation, isZero: !data }
   const needed = neededOf([newest, ...older], header)
-  for (const version of versions) if (!needed.includes(version)) transaction.delete(version.key)
-  if (needed[0] === newest) transaction.put(newest.key, data ?? NO_DATA)
+  const isStored = needed[0] === newest
+  for (const version of isStored ? older : versions)
+    if (!needed.includes(version)) transaction.delete(version.key)
+  if (isStored) transaction.put(newest.key, data ?? NO_DATA)
 }
 
 async function requireWriter(view: View, { address, epoch }: Writer, endBytes: number): Promise<Header> {
