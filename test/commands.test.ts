@@ -32,7 +32,7 @@ const elsewhere: readonly (readonly [command: RegExp, reason: string])[] = [
   [/^loggerhead demo$/, 'runs until Ctrl-C: src/cli/demo tests it'],
   [/^aws s3 |^rclone |^export (?:AWS|RCLONE)_/, 'needs clients of S3: compat-tests/s3'],
   [
-    /^(?:modprobe|nbd-client|nbdcopy|mkfs\.ext4|u?mount) /,
+    /^(?:modprobe|nbd-client|qemu-nbd|nbdcopy|mkfs\.ext4|u?mount) /,
     'needs a client of NBD or NFS: compat-tests/exports',
   ],
   [/^loggerhead (?:volume|files) /, 'needs volumes and file systems: the test below runs it'],

@@ -7,7 +7,7 @@ import type { settings } from './settings.ts'
 import { type FileSystemMachine, fileSystemMachine } from './state/machine.ts'
 import { keepUp } from './upkeep.ts'
 
-export const blobMachine = fileSystemMachine
+export const blobMachine: FileSystemMachine = fileSystemMachine
 
 export async function open(host: ServiceHost<typeof settings>): Promise<Service<FileSystemMachine>> {
   return {

@@ -8,7 +8,7 @@ import { serveNbd } from './nbd/server.ts'
 import type { settings } from './settings.ts'
 import { type VolumeMachine, volumeMachine } from './state/machine.ts'
 
-export const blobMachine = volumeMachine
+export const blobMachine: VolumeMachine = volumeMachine
 
 const sweeping: Job<VolumeMachine> = {
   name: 'the sweep of old versions',
