@@ -17,8 +17,11 @@ import type { Volume, VolumeMachine } from '../state/machine.ts'
 import type { Attachment } from './attachment.ts'
 import type { Session } from './session.ts'
 
-/** The bytes that a connection writes at a time, and those that it reads. The writes share a sync. */
-const WINDOW_BYTES = 4 << 20
+/**
+ * The bytes that a connection writes at a time, and those that it reads. The writes share a sync, for which
+ * Kafka's producers wait too. Four times as much made a copy no faster, and doubled their latency.
+ */
+const WINDOW_BYTES = 1 << 20
 
 /** The thing that an export's name means. */
 export interface Export {
