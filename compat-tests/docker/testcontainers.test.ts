@@ -12,7 +12,7 @@ import { kcatOrThrow } from '../kcat/client.ts'
 import { goMissing, goProgram } from '../support/go.ts'
 import { kafkaVersion } from '../support/kafka-jars.ts'
 import { ensureJars, type JarSet, jarPath } from '../support/maven-jars.ts'
-import { runOrThrow } from '../support/process.ts'
+import { runOrThrow, until } from '../support/process.ts'
 import { ensurePython, pythonMissing, pythonProgram } from '../support/python.ts'
 import { describeDocker, image } from './container.ts'
 
@@ -46,6 +46,9 @@ describeDocker('testcontainers', () => {
     const container = await new KafkaContainer(image).start()
     try {
       const bootstrap = `${container.getHost()}:${container.getMappedPort(9093)}`
+      // The module does not wait for the broker, and our client tries for less time than one with defaults.
+      const metadata = await until('the broker', () => kcatOrThrow(bootstrap, ['-L']).catch(() => false))
+      expect(metadata).toContain(`broker 1 at ${bootstrap}`)
       const client = connectClient(bootstrap)
       await withProducer(client, producer =>
         producer.send({ topic: 'greetings', messages: [{ value: 'hello' }] }),
@@ -53,7 +56,6 @@ describeDocker('testcontainers', () => {
       expect(await consume(client, { topic: 'greetings', count: 1, groupId: 'readers' })).toMatchObject([
         { value: 'hello' },
       ])
-      expect(await kcatOrThrow(bootstrap, ['-L'])).toContain(`broker 1 at ${bootstrap}`)
     } finally {
       await container.stop()
     }
