@@ -100,7 +100,10 @@ test('keeps its data in a folder', async () => {
 })`
 
 beforeAll(async () => {
-  await runOrThrow('npm', ['pack', '--pack-destination', folder, '--loglevel=error'], { cwd: root })
+  await runOrThrow('npm', ['pack', '--pack-destination', folder, '--loglevel=error'], {
+    cwd: root,
+    timeoutMs: 240_000, // it builds the package, which takes a minute on slow cores
+  })
   const tarball = readdirSync(folder).find(name => name.endsWith('.tgz'))!
   writeFileSync(join(folder, 'package.json'), '{ "private": true }')
   const flags = ['--prefer-offline', '--no-audit', '--no-fund', '--loglevel=error']
@@ -108,7 +111,7 @@ beforeAll(async () => {
     cwd: folder,
     timeoutMs: 110_000,
   })
-})
+}, 360_000)
 
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
 
