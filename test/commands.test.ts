@@ -100,7 +100,7 @@ beforeAll(() => {
 
 afterAll(() => {
   for (const child of running) process.kill(-child.pid!, 'SIGKILL')
-  rmSync(folder, { recursive: true, force: true })
+  rmSync(folder, { recursive: true, force: true, maxRetries: 5 })
 })
 
 test.each(played)('%s', async command => {

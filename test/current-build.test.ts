@@ -40,7 +40,7 @@ beforeAll(() => {
   symlinkSync(join(root, 'node_modules'), join(checkout, 'node_modules'))
 })
 
-afterAll(() => rmSync(checkout, { recursive: true, force: true }))
+afterAll(() => rmSync(checkout, { recursive: true, force: true, maxRetries: 5 }))
 
 test('commands that start at the same moment all run a build, and leave only one', async () => {
   printFirst('first')

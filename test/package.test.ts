@@ -58,11 +58,11 @@ beforeAll(() => {
   const packages = [join(folder, tarball), ...clients]
   execFileSync('npm', ['install', ...flags, ...packages], { cwd: installed, stdio: 'pipe' })
   symlinkSync(join(root, 'node_modules', 'vitest'), join(installed, 'node_modules', 'vitest'))
-}, 120_000)
+}, 360_000)
 
 afterAll(() => {
   broker?.kill('SIGKILL')
-  rmSync(folder, { recursive: true, force: true })
+  rmSync(folder, { recursive: true, force: true, maxRetries: 5 })
 })
 
 test('contains only the program and its documentation', () => {

@@ -61,7 +61,8 @@ export async function startLiveBroker(
 /** Creates a folder. The folder is removed after the test, when its brokers have closed. */
 export async function temporaryFolder(): Promise<string> {
   const path = await mkdtemp(join(tmpdir(), 'loggerhead-test-'))
-  open.unshift({ close: () => rm(path, { recursive: true, force: true }) })
+  // A process that the test has just killed may still create a file.
+  open.unshift({ close: () => rm(path, { recursive: true, force: true, maxRetries: 5 }) })
   onTestFinished(closeAll)
   return path
 }

@@ -115,6 +115,9 @@ test.for([
     terminal.stdin.write('loggerhead group describe b\t --json\n')
     await expect.poll(() => screen, { timeout: 60_000 }).toContain(`"group":"${HOSTILE_GROUP}"`)
     expect(existsSync(join(home.cwd, 'hacked'))).toBe(false)
+    // A shell writes its history as it ends. That must be over before its home is removed.
+    terminal.stdin.write('exit\n')
+    await once(terminal, 'exit')
   },
 )
 
