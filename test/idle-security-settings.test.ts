@@ -26,6 +26,7 @@ test.each([
   ['sasl.oauthbearer.jwks.endpoint.url', 'file:///keys', {}, { listeners: 'SASL_SSL://localhost:1' }],
   ['ssl.keystore.location', '/k.pem', {}, { listeners: 'SSL://localhost:1' }],
   ['ssl.keystore.location', '/k.pem', {}, { 'loggerhead.kv.listeners': 'https://localhost:1' }],
+  ['ssl.keystore.location', '/k.pem', {}, { 'loggerhead.volumes.listeners': 'nbds://localhost:1' }],
   ['ssl.client.auth', 'required', {}, { 'loggerhead.http.tls': true }],
   [
     'ssl.client.auth',
@@ -51,4 +52,15 @@ test.each([
 test('knows the ports of services as listeners', () => {
   const store = { 'loggerhead.kv.listeners': 'https://localhost:1' }
   expect(warningsOf({ ...store, 'listener.name.kv.ssl.client.auth': 'required' })).toEqual([])
+})
+
+test.each([
+  ['nbd', 0],
+  ['volumes', 1],
+  ['files', 1],
+  ['nfs', 1],
+])('listener.name.%s.ssl.client.auth gets %i warnings beside volumes with TLS', (port, count) => {
+  const volumes = { 'loggerhead.volumes.listeners': 'nbds://localhost:1' }
+  const warnings = warningsOf({ ...volumes, [`listener.name.${port}.ssl.client.auth`]: 'required' })
+  expect(warnings).toHaveLength(count)
 })

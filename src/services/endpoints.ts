@@ -46,6 +46,7 @@ export function endpoints(
   const allowed = `a list of addresses such as ${scheme}://localhost:${port} or ${secure}://:${port}, separated by commas`
   return {
     ...list(fallback, { pattern: { test, allowed }, doc }),
+    ...(secure !== scheme && { tlsScheme: secure }),
     ...(inContainer && { containerDefault: inContainer }),
     ...(devPort && { devDefault: { plain: `http://localhost:${port}`, inContainer: `http://:${port}` } }),
   }

@@ -39,6 +39,8 @@ export interface Setting<T = unknown> {
   readonly containerDefault?: string
   /** The defaults in development mode, if they are other ones. */
   readonly devDefault?: { readonly plain: string; readonly inContainer: string }
+  /** Only for the addresses of a port that can have TLS: the scheme that turns it on, such as `https`. */
+  readonly tlsScheme?: string
   /** Whether Kafka allows this setting to be changed while the broker runs. */
   readonly dynamic: boolean
   /** A description of the allowed values, which completes a sentence that ends in "must be". */

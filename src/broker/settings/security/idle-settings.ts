@@ -4,7 +4,7 @@
  *
  * Kafka's own settings only get a warning, because many compose files for Apache Kafka have spare ones.
  */
-import type { SettingsReader, SettingsTable } from '../broker-settings.ts'
+import type { SettingsReader, SettingsTable, TableEntry } from '../broker-settings.ts'
 import { findMeantSetting, namesFor } from '../listener-settings.ts'
 import type { ListenerConfig } from '../listeners.ts'
 import type { QuorumConfig } from '../quorum.ts'
@@ -57,7 +57,7 @@ export function idleSecurityWarnings(settings: NodeSettings): string[] {
       `no listener asks for a login; ${USE_SASL}`,
     ),
     ...warn(
-      !all.some(hasTls) && !hasHttps(settings),
+      !all.some(hasTls) && !hasPortWithTls(settings),
       meant(/^ssl\.(keystore\.(location|key)|truststore\.(location|certificates)|client\.auth)$/),
       'no listener has TLS; give a listener the protocol SSL or SASL_SSL',
     ),
@@ -99,16 +99,19 @@ function ignoresClientAuth({ listeners, given }: NodeSettings): boolean {
 function isForUnknownListener(name: string, settings: NodeSettings): boolean {
   if (!name.startsWith('listener.name.')) return false
   const port = name.split('.')[2]
-  if (port === 'http' || port === 'nbd' || settings.table.has(`loggerhead.${port}.listeners`)) return false
+  // A port for HTTP has the name in its setting. Any other has that of its protocol.
+  const isPort = ({ name, setting }: TableEntry) =>
+    setting.tlsScheme === 'https' ? name === `loggerhead.${port}.listeners` : setting.tlsScheme === `${port}s`
+  if (port === 'http' || [...settings.table.values()].some(isPort)) return false
   return !settings.value('listeners').some(text => name.startsWith(namesFor(text.split(':')[0]!, '')[0]!))
 }
 
 /** Returns whether the port for metrics or that of a service has TLS. */
-function hasHttps(settings: NodeSettings): boolean {
-  const given = [...settings.given.values()]
-  const isSecure = given.some(
-    ({ name, text }) => name.endsWith('.listeners') && /(https|nbds):\/\//.test(text),
-  )
+function hasPortWithTls(settings: NodeSettings): boolean {
+  const isSecure = [...settings.given.values()].some(({ name, text }) => {
+    const scheme = settings.table.get(name)?.setting.tlsScheme
+    return scheme !== undefined && text.includes(`${scheme}://`)
+  })
   return isSecure || settings.value('loggerhead.http.tls')
 }
 
