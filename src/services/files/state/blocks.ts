@@ -7,6 +7,7 @@
  */
 import type { Transaction, View } from '../../../blob-log/blob-log.ts'
 import { putJson, rangeOf, readJson } from '../../../blob-log/records.ts'
+import { blocksOf, readBlocks, type StoredBlock } from '../../exports/blocks.ts'
 import { type Call, Inodes, modify, requireSpace } from './inodes.ts'
 import { BLOCK_BYTES, FILE_BYTES_MAX, fail, TRANSFER_BYTES_MAX } from './model.ts'
 import { dropPrivileges, READ, requireOpen, WRITE } from './permissions.ts'
@@ -28,15 +29,11 @@ export async function read(
   requireOpen(call.user, file, READ)
   const length = Math.max(0, Math.min(input.length, TRANSFER_BYTES_MAX, file.size - offset))
   const data = input.into?.subarray(0, length) ?? Buffer.allocUnsafe(length)
-  const blocks = blocksOf(offset, data.length)
-  data.fill(0)
-  await call.view.getEach(
-    blocks.map(block => keyOf('d', file.reference, block)),
-    (bytes, index) => {
-      const at = blocks[index]! * BLOCK_BYTES - offset
-      if (-at < bytes.length) bytes.copy(data, Math.max(0, at), Math.max(0, -at))
-    },
-  )
+  const [first, end] = blocksOf(offset, data.length, BLOCK_BYTES)
+  const blocks: StoredBlock[] = []
+  for (let block = first; block < end; block++)
+    blocks.push({ key: keyOf('d', file.reference, block), offset: block * BLOCK_BYTES })
+  await readBlocks(call.view, blocks, offset, data)
   return { attributes: attributesOf(file), isEnd: offset + data.length >= file.size, data }
 }
 
@@ -53,7 +50,8 @@ export async function write(
   if (data.length === 0) return
   await prepareSize(call, file, offset + data.length)
   const usedBytes = usedBytesOf(file)
-  for (const block of blocksOf(offset, data.length)) {
+  const [first, end] = blocksOf(offset, data.length, BLOCK_BYTES)
+  for (let block = first; block < end; block++) {
     const key = keyOf('d', file.reference, block)
     const at = block * BLOCK_BYTES - offset
     const oldBytes = Math.min(BLOCK_BYTES, file.size - block * BLOCK_BYTES)
@@ -132,10 +130,4 @@ async function sweepBlob(transaction: Transaction, inodes: Inodes, blob: number)
 async function prepareSize({ view, inodes }: Call, file: Inode, size: number): Promise<void> {
   if (size > FILE_BYTES_MAX) fail('FBIG')
   if (size > file.size && !(await sweepBlob(view, inodes, file.reference))) fail('SWEEPING')
-}
-
-function blocksOf(offset: number, length: number): number[] {
-  const first = Math.floor(offset / BLOCK_BYTES)
-  const count = length > 0 ? Math.ceil((offset + length) / BLOCK_BYTES) - first : 0
-  return Array.from({ length: count }, (_, index) => first + index)
 }

@@ -6,6 +6,7 @@
  * - A write removes the versions of its blocks that nobody sees any more. A block of zeros has no data.
  */
 import type { Transaction, View } from '../../../blob-log/blob-log.ts'
+import { blocksOf, readBlocks, type StoredBlock } from '../../exports/blocks.ts'
 import { BLOCK_BYTES, type Header, refuse, requireHeader, requireRule } from './header.ts'
 import { blockKey, findVisible, neededOf, readPage, readVersions, type Version } from './versions.ts'
 
@@ -35,7 +36,7 @@ export async function write(
 ): Promise<void> {
   const header = await requireWriter(transaction, writer, offset + data.length)
   const { generation } = header
-  const [first, end] = blocksOf(offset, data.length)
+  const [first, end] = blocksOf(offset, data.length, BLOCK_BYTES)
   // Before the first snapshot, a block has one possible key. So a write needs no scan.
   const known = generation > 0 ? await readVersions(transaction, first, end) : undefined
   let hasData = false
@@ -75,30 +76,25 @@ export async function trim(
 export async function read(view: View, range: Range & { into?: Buffer }): Promise<{ data: Buffer }> {
   const { offset, length } = range
   const { header, viewer } = await requireReader(view, range)
-  const [first, end] = blocksOf(offset, length)
-  const found: [block: number, key: Buffer][] = []
+  const [first, end] = blocksOf(offset, length, BLOCK_BYTES)
+  const found: StoredBlock[] = []
   if (header.generation === 0)
-    for (let block = first; block < end; block++) found.push([block, blockKey(block, 0)])
+    for (let block = first; block < end; block++)
+      found.push({ key: blockKey(block, 0), offset: block * BLOCK_BYTES })
   else
     for (const [block, versions] of await readVersions(view, first, end)) {
       const key = findVisible(versions, header, viewer)
-      if (key) found.push([block, key])
+      if (key) found.push({ key, offset: block * BLOCK_BYTES })
     }
-  const data = (range.into ?? Buffer.allocUnsafe(length)).fill(0)
-  await view.getEach(
-    found.map(([, key]) => key),
-    (bytes, index) => {
-      const at = found[index]![0] * BLOCK_BYTES - offset
-      bytes.copy(data, Math.max(0, at), Math.max(0, -at))
-    },
-  )
+  const data = range.into ?? Buffer.allocUnsafe(length)
+  await readBlocks(view, found, offset, data)
   return { data }
 }
 
 /** Returns where a range has data, as lengths in bytes. They begin at its offset, and may end before it. */
 export async function extents(view: View, range: Range): Promise<{ length: number; hasData: boolean }[]> {
   const { header, viewer } = await requireReader(view, range)
-  const page = await readPage(view, ...blocksOf(range.offset, range.length))
+  const page = await readPage(view, ...blocksOf(range.offset, range.length, BLOCK_BYTES))
   const found: { length: number; hasData: boolean }[] = []
   let at = range.offset
   const extendTo = (block: number, hasData: boolean) => {
@@ -148,8 +144,4 @@ async function requireReader(view: View, { address, snapshot }: Range) {
   if (snapshot !== undefined && !header.snapshots.includes(snapshot))
     refuse('NoSuchSnapshot', 'the snapshot is deleted')
   return { header, viewer: snapshot ?? header.generation }
-}
-
-function blocksOf(offset: number, length: number): [first: number, end: number] {
-  return [Math.floor(offset / BLOCK_BYTES), Math.ceil((offset + length) / BLOCK_BYTES)]
 }
