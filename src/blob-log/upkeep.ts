@@ -3,10 +3,12 @@
  * on where the last one has stopped. A log without work has no timer.
  */
 import type { Clock, Timer } from '../base/clock.ts'
-import type { BlobLog, BlobMachine, Leadership } from './blob-log.ts'
+import type { BlobLog, BlobMachine, Leadership, Transaction } from './blob-log.ts'
+import { hasLetter } from './records.ts'
 
 const RETRY_MS = 1_000
 const RETRY_MS_MAX = 30_000
+const SWEEP_DELAY_MS = 50
 
 /** One kind of background work. It runs when the leadership begins. */
 export interface Job<Machine extends BlobMachine> {
@@ -16,6 +18,18 @@ export interface Job<Machine extends BlobMachine> {
   delayAfter(key: Buffer): number | undefined
   /** Resolves with the time in milliseconds until the next run, or with undefined if no work is left. */
   run(log: BlobLog<Machine>, signal: AbortSignal): Promise<number | undefined>
+}
+
+/** A machine that notes its garbage under keys with the letter `g`, and deletes it in bounded steps. */
+interface SweptMachine extends BlobMachine {
+  readonly commands: { sweep(transaction: Transaction, input: object): Promise<{ isDone: boolean }> }
+}
+
+/** Repeats the command `sweep` until no garbage is left. A short delay lets one step take many deletions. */
+export const sweeping: Job<SweptMachine> = {
+  name: 'the sweep of garbage',
+  delayAfter: key => (hasLetter(key, 'g') ? SWEEP_DELAY_MS : undefined),
+  run: async log => ((await log.write('sweep', {})).isDone ? undefined : 0),
 }
 
 /** Runs a job for as long as a leadership lasts, one run at a time. After a failure it tries again. */

@@ -31,7 +31,7 @@ test('a leader sweeps the files that were removed before and during its term', a
   await clock.advance(1)
   expect(files.letters).toBe(`${'d'.repeat(70)}hiilnu`)
   await files.send('remove', { directory: ROOT, name: 'b' })
-  await clock.advance(1)
+  await clock.advance(100)
   expect(files.letters).toBe('hiu')
 })
 

@@ -6,16 +6,10 @@
 import type { Clock } from '../../base/clock.ts'
 import type { Leadership } from '../../blob-log/blob-log.ts'
 import { hasLetter } from '../../blob-log/records.ts'
-import { type Job, keepRunning } from '../../blob-log/upkeep.ts'
+import { type Job, keepRunning, sweeping } from '../../blob-log/upkeep.ts'
 import type { FileSystem, FileSystemMachine } from './state/machine.ts'
 
 const ANSWER_MS = 5 * 60_000
-
-const sweeping: Job<FileSystemMachine> = {
-  name: 'the sweep of deleted data',
-  delayAfter: key => (hasLetter(key, 'g') ? 0 : undefined),
-  run: async files => ((await files.write('sweep', {})).isDone ? undefined : 0),
-}
 
 export function keepUp(leadership: Leadership<FileSystemMachine>, clock: Clock): void {
   keepRunning(sweeping, leadership, clock)

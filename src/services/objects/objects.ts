@@ -1,5 +1,5 @@
 /** Connects the parts of the object store. */
-import { keepRunning } from '../../blob-log/upkeep.ts'
+import { keepRunning, sweeping } from '../../blob-log/upkeep.ts'
 import type { Service, ServiceHost } from '../service.ts'
 import { accessFor, controlOf } from './access.ts'
 import { warnOfOwnEndpoint } from './own-endpoint.ts'
@@ -9,7 +9,7 @@ import type { settings } from './settings.ts'
 import { type BucketMachine, bucketMachine } from './state/machine.ts'
 import { BlobWriter } from './store/blob-writer.ts'
 import { openRelays } from './store/relay.ts'
-import { discarding, expiring, finishingDeletion, sweeping, untilClosed } from './store/upkeep.ts'
+import { discarding, expiring, finishingDeletion, untilClosed } from './store/upkeep.ts'
 
 export const blobMachine = bucketMachine
 

@@ -41,8 +41,8 @@ export function deleteUnlistedParts(transaction: Transaction, uploadId: string):
   putJson(transaction, idKey('g', uploadId), { fromPart: 0 } satisfies UploadGarbage)
 }
 
-/** Deletes some garbage. Returns whether there was any. */
-export async function sweep(transaction: Transaction, _: object): Promise<{ hasSwept: boolean }> {
+/** Deletes some garbage. It is done if there was none. */
+export async function sweep(transaction: Transaction, _: object): Promise<{ isDone: boolean }> {
   const entries = await transaction.scan(rangeOf('g'), PAGE)
   let budget = STEP_RECORDS
   for (const { key, value } of entries) {
@@ -56,7 +56,7 @@ export async function sweep(transaction: Transaction, _: object): Promise<{ hasS
     else transaction.delete(key)
     budget -= cost + 1
   }
-  return { hasSwept: entries.length > 0 }
+  return { isDone: entries.length === 0 }
 }
 
 function sweepChunks(transaction: Transaction, id: string, { from, to }: BlobGarbage, budget: number) {

@@ -77,7 +77,7 @@ class Pair {
   }
 
   async sweepAll(): Promise<void> {
-    while ((await this.bucket.write('sweep', {})).hasSwept);
+    while (!(await this.bucket.write('sweep', {})).isDone);
   }
 
   async abandon(): Promise<void> {

@@ -12,12 +12,6 @@ const LIFECYCLE_MS = 3_600_000
 
 export type Job = AnyJob<BucketMachine>
 
-export const sweeping: Job = {
-  name: 'the sweep of garbage',
-  delayAfter: key => (hasLetter(key, 'g') ? 50 : undefined),
-  run: async bucket => ((await bucket.write('sweep', {})).hasSwept ? 0 : undefined),
-}
-
 export const discarding: Job = {
   name: 'the search for abandoned uploads',
   delayAfter: key => (hasLetter(key, 'w') ? PENDING_MS : undefined),
