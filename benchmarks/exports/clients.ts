@@ -12,7 +12,7 @@ export const PATIENCE = { timeoutMs: 900_000 }
 
 /**
  * Unpacks packages of Debian if the machine lacks a file of theirs, and lets all later programs find them.
- * Returns the folder that stands for `/`, or nothing if the file was there.
+ * Returns the root of the unpacked files, or nothing if the file was there.
  */
 export async function requireFile(file: string, ...packages: string[]): Promise<string | undefined> {
   if (existsSync(file)) return undefined

@@ -9,7 +9,7 @@ import { cacheFolder, ensureCached } from '../support/cache-folder.ts'
 import { runOrThrow } from '../support/process.ts'
 
 export interface Unpacked {
-  /** The folder that stands for `/`. */
+  /** The root of the unpacked files. */
   readonly root: string
   /** An environment in which the unpacked programs and their libraries are found first. */
   readonly env: NodeJS.ProcessEnv
