@@ -12,6 +12,7 @@
  * - A view never changes, and the log keeps its data for as long as it is open.
  */
 import type { Logger } from '../base/logger.ts'
+import { KafkaError } from '../protocol/errors.ts'
 import type { Entry, KeyRange } from '../storage/engine.ts'
 
 /** The records of a blob log at one moment. Keys are ordered as unsigned bytes. */
@@ -66,6 +67,11 @@ export class Refusal extends Error {
     this.code = code
     this.details = details
   }
+}
+
+/** Returns whether a command or a query has failed because a data record is damaged. */
+export function isDamage(error: unknown): boolean {
+  return error instanceof KafkaError && error.error === 'CORRUPT_MESSAGE'
 }
 
 /**

@@ -5,7 +5,13 @@
  * Invariant: a command is sent again only if it has certainly not run, or if it is idempotent.
  */
 import { pause } from '../../base/clock.ts'
-import type { BlobLog, BlobMachine, BlobReader, BlobUsage } from '../../blob-log/blob-log.ts'
+import {
+  type BlobLog,
+  type BlobMachine,
+  type BlobReader,
+  type BlobUsage,
+  isDamage,
+} from '../../blob-log/blob-log.ts'
 import type { AnyReader, BlobReplica } from '../../blob-log/blob-replica.ts'
 import type { BlobRequest } from '../../blob-log/calls.ts'
 import type { TopicImage } from '../../cluster/metadata/metadata.ts'
@@ -29,7 +35,6 @@ const UNKNOWN = new Set<number>([
 ])
 
 const isUnknown = (error: KafkaError) => UNKNOWN.has(error.code)
-const isDamage = (error: unknown) => error instanceof KafkaError && error.error === 'CORRUPT_MESSAGE'
 
 /** The ways to the replicas of a blob log. */
 export interface BlobRoutes {

@@ -9,8 +9,7 @@
  */
 import { nextTurn } from '../../../base/clock.ts'
 import { forEachConcurrently, Semaphore } from '../../../base/semaphore.ts'
-import type { BlobReader } from '../../../blob-log/blob-log.ts'
-import { KafkaError } from '../../../protocol/errors.ts'
+import { type BlobReader, isDamage } from '../../../blob-log/blob-log.ts'
 import { READ_BYTES_MAX, WRITE_BYTES_MAX } from '../state/blocks.ts'
 import { BLOCK_BYTES } from '../state/header.ts'
 import type { Volume, VolumeMachine } from '../state/machine.ts'
@@ -106,7 +105,7 @@ export class VolumeDisk {
       try {
         return await query(view)
       } catch (error) {
-        if (!(error instanceof KafkaError && error.error === 'CORRUPT_MESSAGE')) throw error
+        if (!isDamage(error)) throw error
         return await query(this.#export.volume) // which asks the other replicas
       } finally {
         if (--shared.users === 0) view.close()
