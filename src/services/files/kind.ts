@@ -1,5 +1,6 @@
 /** Describes file systems for their operators. */
 import * as v from 'valibot'
+import { formatAddress } from '../../base/network.ts'
 import { type ExportKind, rulesSchema } from '../exports/operator.ts'
 import { THIS_MACHINE } from '../exports/rules.ts'
 import type { FileSystemMachine } from './state/machine.ts'
@@ -15,7 +16,7 @@ export const fileSystemKind: ExportKind<FileSystemMachine> = {
     return { rules, size: quotaBytes, usedBytes: bytes, inodes }
   },
   commandFor(name, { host, port }) {
-    const source = `${host.includes(':') ? `[${host}]` : host}:/${name}`
+    const source = formatAddress({ host, port: `/${name}` })
     return `mount -t nfs -o vers=3,tcp,port=${port},mountport=${port},nolock ${source} /mnt`
   },
 }
