@@ -45,7 +45,7 @@ test('check names the versions whose chunks the log lacks, and no deleted object
   const { VersionId } = await s3.putObject({ Bucket, Key: 'old', Body })
   await s3.putObject({ Bucket, Key: 'old', Body: '' })
   await broker.close()
-  const find = () => Array.fromAsync(checkBlobLogs(new NodeDisk(), new NodeClock(), dataDir))
+  const find = () => Array.fromAsync(checkBlobLogs(new NodeDisk(), new NodeClock(), dataDir), one => one.text)
   expect(await find()).toEqual([])
 
   const folder = join(dataDir, '__bucket.uploads-0')
@@ -76,7 +76,7 @@ async function check(topic: string, records: Iterable<readonly [string, Buffer]>
     timestamp: 0,
   }))
   await replaceFile(disk, `/data/${topic}-0/00000000000000000000.log`, buildBatch(inputs))
-  return Array.fromAsync(checkBlobLogs(disk, new NodeClock(), '/data'))
+  return Array.fromAsync(checkBlobLogs(disk, new NodeClock(), '/data'), one => one.text)
 }
 
 test('check finds the loss of any record of a file system', async () => {

@@ -33,8 +33,14 @@ const CHECKS: Readonly<Record<string, (index: KeyValueEngine) => AsyncGenerator<
   files: index => withHeader(index, checkFileSystem),
 }
 
-/** Yields one line for each contradiction, such as a version of an object that a client cannot read. */
-export async function* checkBlobLogs(disk: Disk, clock: Clock, root: string): AsyncGenerator<string> {
+/** One contradiction, such as a version of an object that a client cannot read. */
+interface Finding {
+  /** The name of the service that owns the log. */
+  readonly service: string
+  readonly text: string
+}
+
+export async function* checkBlobLogs(disk: Disk, clock: Clock, root: string): AsyncGenerator<Finding> {
   for (const name of (await disk.list(root)).sort()) {
     const { topic = '', stage } = parseFolderName(name) ?? {}
     const log = findBlobLog(topic)
@@ -46,7 +52,8 @@ export async function* checkBlobLogs(disk: Disk, clock: Clock, root: string): As
       await replay(disk, `${root}/${name}`, index).catch(error => {
         if (!(error instanceof CorruptionError)) throw error
       })
-      for await (const line of CHECKS[log.service]!(index)) yield `${log.title}: ${line}`
+      const { service, title } = log
+      for await (const line of CHECKS[service]!(index)) yield { service, text: `${title}: ${line}` }
     } finally {
       await index.close()
       await place.disk.removeDirectory(place.folder)

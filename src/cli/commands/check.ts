@@ -56,9 +56,9 @@ async function* lines(disk: Disk, dir: string, ownCommand: string): AsyncGenerat
     counts[kind]++
   }
   let [broken, contradictions] = [0, 0]
-  for await (const line of isEngine ? [] : checkBlobLogs(disk, new NodeClock(), dir)) {
-    yield `missing: ${line}`
-    if (line.startsWith('bucket ')) broken++
+  for await (const { service, text } of isEngine ? [] : checkBlobLogs(disk, new NodeClock(), dir)) {
+    yield `missing: ${text}`
+    if (service === 'objects') broken++
     else contradictions++
   }
   const { damage, missing } = counts
