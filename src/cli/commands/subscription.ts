@@ -1,5 +1,4 @@
 /** `loggerhead subscription …`: manages the subscriptions with which the event bus pushes events to URLs. */
-
 import { type Command, Option } from 'commander'
 import { path } from '../../base/http-client/url-path.ts'
 import type { Attempt, SubscriptionView } from '../../services/bus/push/schemas.ts'

@@ -6,7 +6,6 @@
  * Names come from the cluster that the line would connect to. A broker has a second for each response, and
  * two seconds for all of them.
  */
-
 import type { Command } from 'commander'
 import { withinTime } from '../../base/clock.ts'
 import { listGroups } from '../../client/groups.ts'
@@ -100,6 +99,7 @@ async function namesOf(
   terminal: ConnectTerminal,
 ): Promise<readonly string[]> {
   if (typeof kind !== 'string') return kind
+  const hurried = { ...options, timeout: `${RESPONSE_MS / 1000}` }
   switch (kind.replace(/s$/, '')) {
     case 'profile':
       return new ProfileFolder(terminal.env).names()
@@ -113,14 +113,11 @@ async function namesOf(
       )
     case 'subject': {
       const { connectRegistry } = await import('../schemas/registry-client.ts')
-      return (await connectRegistry({ ...options, timeout: `${RESPONSE_MS / 1000}` }, terminal)).send(
-        'GET',
-        '/subjects',
-      )
+      return (await connectRegistry(hurried, terminal)).send('GET', '/subjects')
     }
     case 'subscription': {
       const { connectApi } = await import('../connect/api-client.ts')
-      const bus = await connectApi(EVENT_BUS, { ...options, timeout: `${RESPONSE_MS / 1000}` }, terminal)
+      const bus = await connectApi(EVENT_BUS, hurried, terminal)
       const { subscriptions } = await bus.send<{ subscriptions: { name: string }[] }>('GET', '/subscriptions')
       return subscriptions.map(({ name }) => name)
     }
@@ -128,7 +125,7 @@ async function namesOf(
     case 'file-system': {
       const { connectApi } = await import('../connect/api-client.ts')
       const { listExports } = await import('../commands/exports.ts')
-      const api = await connectApi(HTTP_PORT, { ...options, timeout: `${RESPONSE_MS / 1000}` }, terminal)
+      const api = await connectApi(HTTP_PORT, hurried, terminal)
       return (await listExports(api, kind === 'volume' ? 'volumes' : 'files')).rows.map(({ name }) => name)
     }
     default:

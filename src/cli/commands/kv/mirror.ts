@@ -1,5 +1,4 @@
 /** `loggerhead kv mirror …`: manages the mirrors that copy keys into topics. They run in the event bus. */
-
 import { Command } from 'commander'
 import type { DescribedMirror } from '../../../services/bus/mirror/definition.ts'
 import { type ApiClient, connectApi, withApiOptions } from '../../connect/api-client.ts'
