@@ -10,7 +10,7 @@ import type { Until } from './blob-watch.ts'
 import { ExportClients, type ExportStage, NO_ANSWER } from './export-clients.ts'
 import { findMisfitIn } from './linearizability.ts'
 
-/** A value fills half a block, so that some writes need a merge. 0 stands for zeros. */
+/** A value fills half a block, so that some writes need a merge. The value 0 means zeros. */
 const HALF_BYTES = BLOCK_BYTES / 2
 /** A connection has one request at a time in each lane. A lane is longer than a command. */
 const LANES = 3
