@@ -39,7 +39,7 @@ import { ProducerLimit } from '../storage/log/producers/producer-limit.ts'
 import { TailCache } from '../storage/log/tail-cache.ts'
 import { openAuthorizer } from './access-rules.ts'
 import { BackupRequests } from './backup-requests.ts'
-import { Certificates } from './certificates.ts'
+import { Certificates } from './certificates/certificates.ts'
 import {
   balanceOf,
   controllerOf,

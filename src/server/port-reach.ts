@@ -5,7 +5,7 @@
  * The settings decide, because a broker cannot see a firewall. In doubt, the client is refused.
  */
 import { canonicalIp } from '../base/ip-address.ts'
-import { clientCertificatesOf } from '../broker/listener-tls.ts'
+import { clientCertificatesOf } from '../broker/certificates/listener-tls.ts'
 import { isLoopback } from '../broker/settings/listeners.ts'
 import type { Config } from '../broker/settings/load.ts'
 import { isWildcard } from '../broker/settings/quorum.ts'

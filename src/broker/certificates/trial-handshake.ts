@@ -3,8 +3,8 @@
  * certificate. The library that judges the real links judges this one, so no rule of X.509 is repeated here.
  * The trial has a port of its own on the loopback address, and nothing is sent after the handshake.
  */
-import type { Network } from '../base/network.ts'
-import type { TlsContext, TlsServer } from '../base/tls.ts'
+import type { Network } from '../../base/network.ts'
+import type { TlsContext, TlsServer } from '../../base/tls.ts'
 
 const IGNORE = { data() {}, drain() {}, close() {} }
 

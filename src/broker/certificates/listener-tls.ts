@@ -9,25 +9,25 @@
  *   clients check, and the cluster still needs its replicas.
  * - A renewal that would add a fault is refused, and the old certificate stays in use.
  */
-import type { Clock, Timer } from '../base/clock.ts'
-import { type Disk, hasCode, readWhole } from '../base/disk.ts'
-import type { Logger } from '../base/logger.ts'
-import type { Network } from '../base/network.ts'
-import type { TlsContext, TlsServer, TlsVersion } from '../base/tls.ts'
-import { type CertificateFault, findCertificateFaults } from '../security/key-store/certificate-faults.ts'
+import type { Clock, Timer } from '../../base/clock.ts'
+import { type Disk, hasCode, readWhole } from '../../base/disk.ts'
+import type { Logger } from '../../base/logger.ts'
+import type { Network } from '../../base/network.ts'
+import type { TlsContext, TlsServer, TlsVersion } from '../../base/tls.ts'
+import { type CertificateFault, findCertificateFaults } from '../../security/key-store/certificate-faults.ts'
 import {
   type Identity,
   parseAuthorities,
   parseIdentity,
   readAuthorities,
   readIdentity,
-} from '../security/key-store/key-store.ts'
-import { KeyStoreError } from '../security/key-store/key-store-error.ts'
-import { PrincipalRules } from '../security/principal-rules.ts'
-import type { EffectiveName, ValueOf } from './settings/broker-settings.ts'
-import type { SecurityProtocol } from './settings/listeners.ts'
-import { opensslCiphers } from './settings/tls-ciphers.ts'
-import { tlsSettings } from './settings/tls-settings.ts'
+} from '../../security/key-store/key-store.ts'
+import { KeyStoreError } from '../../security/key-store/key-store-error.ts'
+import { PrincipalRules } from '../../security/principal-rules.ts'
+import type { EffectiveName, ValueOf } from '../settings/broker-settings.ts'
+import type { SecurityProtocol } from '../settings/listeners.ts'
+import { opensslCiphers } from '../settings/tls-ciphers.ts'
+import { tlsSettings } from '../settings/tls-settings.ts'
 import { findHandshakeFault } from './trial-handshake.ts'
 
 /** Time in milliseconds between two looks at the files. */

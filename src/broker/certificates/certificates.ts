@@ -1,14 +1,14 @@
 /** Keeps the certificates of all listeners with TLS, from the start of the broker to its end. */
 
-import type { Network } from '../base/network.ts'
-import type { PeerTls } from '../cluster/links/peer-tls.ts'
-import { KeyStoreError } from '../security/key-store/key-store-error.ts'
+import type { Network } from '../../base/network.ts'
+import type { PeerTls } from '../../cluster/links/peer-tls.ts'
+import { KeyStoreError } from '../../security/key-store/key-store-error.ts'
 import { type ListenerSettings, ListenerTls, type ListenerTlsOptions } from './listener-tls.ts'
-import type { EffectiveName, ValueOf } from './settings/broker-settings.ts'
-import type { ListenerConfig } from './settings/listeners.ts'
-import type { Config } from './settings/load.ts'
-import { ConfigError } from './settings/load.ts'
-import { isWildcard, registeredAddress } from './settings/quorum.ts'
+import type { EffectiveName, ValueOf } from '../settings/broker-settings.ts'
+import type { ListenerConfig } from '../settings/listeners.ts'
+import type { Config } from '../settings/load.ts'
+import { ConfigError } from '../settings/load.ts'
+import { isWildcard, registeredAddress } from '../settings/quorum.ts'
 
 export class Certificates {
   readonly byListener: ReadonlyMap<string, ListenerTls>
