@@ -90,7 +90,7 @@ test('inside these folders too, a folder imports only from those below it', () =
     'src/broker': [
       ['settings'],
       ['requests', 'internal-topics'],
-      ['quotas'],
+      ['quotas', 'certificates'],
       ['logins'],
       ['connections', 'fetching', 'groups', 'kv', 'blobs', 'telemetry', 'transactions'],
       ['sharing'],
@@ -312,7 +312,10 @@ describe('the world outside is handed in:', () => {
         /^src\/security\/hashes\.ts$/,
         // Reading a key store is deterministic as well.
         /^src\/security\/key-store\//,
-        // So is the checksum of a snapshot.
+        // These take their keys, salts and nonces from `Random`. Only the signatures of ECDSA differ each time.
+        /^src\/base\/certificates\/authority\.ts$/,
+        /^src\/security\/(?:acme\/|sealed-key\.ts$)/,
+        // The checksum of a snapshot is deterministic too.
         /^src\/kv\/backup\/sha256\.ts$/,
         // So are the checksums of objects.
         /^src\/services\/objects\/s3\/payload\/checksums\.ts$/,

@@ -82,3 +82,6 @@ const GROUPS = 8
 export function isLoopbackIp(address: string): boolean {
   return address === '::1' || address.startsWith('127.')
 }
+
+/** The names under which every machine reaches itself. */
+export const LOCAL_HOSTS: readonly string[] = ['localhost', '127.0.0.1', '::1']

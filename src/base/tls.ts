@@ -14,6 +14,12 @@ export interface TlsContext {
   readonly ciphers?: string | undefined
 }
 
+/** A private key and its certificate, in the PEM format. */
+export interface KeyAndCertificate {
+  readonly key: string
+  readonly certificate: string
+}
+
 export interface TlsServer {
   /** Returns what new connections use. It can change while the server runs. */
   readonly context: () => TlsContext
@@ -23,6 +29,11 @@ export interface TlsServer {
   readonly handshakeMs: number
   /** Whether clients without TLS are served too, while others change over to it. */
   readonly acceptsPlain?: boolean
+  /**
+   * Returns the certificate that answers the challenge TLS-ALPN-01 for a name (RFC 8737). A connection with
+   * the protocol `acme-tls/1` needs no client certificate, and ends after its handshake.
+   */
+  readonly answerChallenge?: ((name: string) => KeyAndCertificate | undefined) | undefined
   /** Called when a client could not connect, with its host and half a sentence that says why. */
   readonly failed?: (host: string, reason: string) => void
 }

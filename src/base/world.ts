@@ -1,4 +1,5 @@
 /** Groups the interfaces to the outside world. Tests and simulations can replace their implementations. */
+import type { DnsOptions, DnsRecords } from './certificates/dns-records.ts'
 import type { Clock } from './clock.ts'
 import type { Disk } from './disk.ts'
 import type { ReadDocument } from './documents.ts'
@@ -24,4 +25,6 @@ export interface World {
   openThread?: (() => Thread) | undefined
   /** Returns a client for a bucket of S3. Without this, only a folder can be an object store. */
   openBucket?: ((options: BucketOptions, clock: Clock) => ObjectStore) | undefined
+  /** Returns the records of a zone in DNS. Only the challenge DNS-01 of ACME needs this. */
+  openDns?: ((options: DnsOptions, clock: Clock) => Promise<DnsRecords>) | undefined
 }

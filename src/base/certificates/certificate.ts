@@ -1,5 +1,5 @@
 /**
- * Makes certificates for TLS (X.509 v3, RFC 5280) that are signed with ECDSA and SHA-256. Node can read
+ * Makes certificates for TLS (X.509 v3, RFC 5280) and signing requests, with ECDSA and SHA-256. Node can read
  * certificates, but not make them. The keys and the signature come from the caller.
  */
 import { canonicalIp } from '../ip-address.ts'
@@ -40,6 +40,8 @@ export interface CertificateRequest {
   readonly issuer: NamedKey
   /** The hosts for which the certificate is valid, as names or addresses. Undefined for an authority. */
   readonly hosts: readonly string[] | undefined
+  /** The hash of the key authorization, in a certificate that answers a challenge (RFC 8737). */
+  readonly acmeDigest?: Buffer | undefined
   /** A random number that no other certificate of the issuer has. */
   readonly serial: Buffer
   /** The times in milliseconds between which the certificate is valid. */
@@ -47,7 +49,7 @@ export interface CertificateRequest {
   readonly end: number
 }
 
-const Id = {
+export const Id = {
   COMMON_NAME: '2.5.4.3',
   SUBJECT_KEY: '2.5.29.14',
   KEY_USAGE: '2.5.29.15',
@@ -57,13 +59,16 @@ const Id = {
   EXTENDED_USAGE: '2.5.29.37',
   SERVER: '1.3.6.1.5.5.7.3.1',
   CLIENT: '1.3.6.1.5.5.7.3.2',
+  ACME_IDENTIFIER: '1.3.6.1.5.5.7.1.31',
+  EXTENSION_REQUEST: '1.2.840.113549.1.9.14',
   ECDSA_WITH_SHA256: '1.2.840.10045.4.3.2',
 } as const
 
 /** Tags of the parts of a certificate that are marked by their place. */
 const VERSION_TAG = 0xa0
-const EXTENSIONS_TAG = 0xa3
-const KEY_ID_TAG = 0x80
+const ATTRIBUTES_TAG = 0xa0
+export const EXTENSIONS_TAG = 0xa3
+export const KEY_ID_TAG = 0x80
 const HOST_NAME_TAG = 0x82
 const HOST_ADDRESS_TAG = 0x87
 
@@ -89,6 +94,18 @@ export function makeCertificate(request: CertificateRequest, sign: (bytes: Buffe
   return toPem('CERTIFICATE', sequence(body, algorithm, bitString(sign(body))))
 }
 
+/** Returns a signing request (RFC 2986), encoded as DER. It has no subject, whose length would be limited. */
+export function makeSigningRequest(
+  publicKey: Buffer,
+  hosts: readonly string[],
+  sign: (bytes: Buffer) => Buffer,
+): Buffer {
+  const extensions = sequence(extension(Id.HOSTS, sequence(...hosts.map(hostOf))))
+  const attributes = tagged(ATTRIBUTES_TAG, sequence(objectId(Id.EXTENSION_REQUEST), set(extensions)))
+  const body = sequence(integer(Buffer.from([0])), sequence(), publicKey, attributes)
+  return sequence(body, sequence(objectId(Id.ECDSA_WITH_SHA256)), bitString(sign(body)))
+}
+
 /** Returns bytes in the PEM format. */
 function toPem(label: string, bytes: Buffer): string {
   const lines = bytes.toString('base64').match(/.{1,64}/g) ?? []
@@ -99,7 +116,7 @@ function nameOf({ name }: NamedKey): Buffer {
   return sequence(set(sequence(objectId(Id.COMMON_NAME), text(name))))
 }
 
-function extensionsOf({ subject, issuer, hosts }: CertificateRequest): Buffer[] {
+function extensionsOf({ subject, issuer, hosts, acmeDigest }: CertificateRequest): Buffer[] {
   const isAuthority = hosts === undefined
   const { bits, unused } = isAuthority ? SIGNS_CERTIFICATES : SIGNS_DATA
   const keys = [
@@ -113,6 +130,7 @@ function extensionsOf({ subject, issuer, hosts }: CertificateRequest): Buffer[] 
     // The brokers of a cluster also show their certificate as clients of each other.
     extension(Id.EXTENDED_USAGE, sequence(objectId(Id.SERVER), objectId(Id.CLIENT))),
     extension(Id.HOSTS, sequence(...hosts.map(hostOf))),
+    ...(acmeDigest ? [criticalExtension(Id.ACME_IDENTIFIER, octetString(acmeDigest))] : []),
   ]
 }
 

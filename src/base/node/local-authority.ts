@@ -12,10 +12,12 @@
 import { X509Certificate } from 'node:crypto'
 import { mkdir, readFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
+import { Authority } from '../certificates/authority.ts'
 import { hasCode, replaceFile } from '../disk.ts'
 import { canonicalIp } from '../ip-address.ts'
-import { Authority, allHosts } from './authority.ts'
+import { allHosts, newAuthority } from './authority.ts'
 import { NodeDisk } from './node-disk.ts'
+import { NodeRandom } from './node-random.ts'
 import { writePrivateFile } from './private-file.ts'
 
 const SERVER_DAYS = 90
@@ -55,11 +57,11 @@ async function readAuthority(folder: string, now: number): Promise<Authority | u
   const certificate = certificateIn(await readText(localCertificatesIn(folder).authority))
   const key = await readText(keyPathIn(folder))
   if (!certificate || key === undefined || !isCurrent(certificate, now)) return undefined
-  return Authority.from(certificate, key)
+  return Authority.from(certificate.toString(), key, new NodeRandom())
 }
 
 async function makeAuthority(folder: string, now: number): Promise<Authority> {
-  const authority = Authority.create(now)
+  const authority = newAuthority(now)
   await writePrivateFile(keyPathIn(folder), authority.key)
   const certificate = Buffer.from(authority.certificate.toString())
   await replaceFile(new NodeDisk(), localCertificatesIn(folder).authority, certificate)

@@ -1,11 +1,11 @@
 import { once } from 'node:events'
 import { type ConnectionOptions, connect } from 'node:tls'
 import { expect, onTestFinished, test } from 'vitest'
-import { Authority, newCertificate } from './authority.ts'
+import { newAuthority, newCertificate } from './authority.ts'
 import { NodeNetwork } from './node-network.ts'
 
 const DAY_MS = 86_400_000
-const authority = Authority.create(Date.now() - 10 * DAY_MS)
+const authority = newAuthority(Date.now() - 10 * DAY_MS)
 const own = authority.issue(['127.0.0.1'], 1, Date.now())
 const expired = authority.issue(['client'], 1, Date.now() - 5 * DAY_MS)
 const foreign = newCertificate([])

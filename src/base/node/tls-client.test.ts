@@ -4,7 +4,7 @@ import { certificateText } from '../../../test/support/certificates.ts'
 import { describeNetwork } from '../network.contract.ts'
 import type { ConnectionEvents, Listener } from '../network.ts'
 import type { TlsClient, TlsContext, TlsServer } from '../tls.ts'
-import { Authority } from './authority.ts'
+import { newAuthority } from './authority.ts'
 import { NodeNetwork } from './node-network.ts'
 
 const versions = { oldest: 'TLSv1.2', newest: 'TLSv1.3' } as const
@@ -16,7 +16,7 @@ function contextOf(name: string, more: Partial<TlsContext> = {}): TlsContext {
   return { key: pem, certificate: pem, authorities, versions, ...more }
 }
 
-const authority = Authority.create(Date.now())
+const authority = newAuthority(Date.now())
 /** A server for another host, whose authority is known. */
 const otherHost: TlsContext = {
   ...authority.issue(['other.example'], 1, Date.now()),

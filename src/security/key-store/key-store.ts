@@ -90,7 +90,8 @@ function readPem(text: string, passphrase: string | null): KeyStoreContent {
   }
 }
 
-function certificatesIn(text: string): Crypto.X509Certificate[] {
+/** Returns the certificates in a PEM text, in their order. */
+export function certificatesIn(text: string): Crypto.X509Certificate[] {
   const { X509Certificate } = crypto()
   try {
     return Array.from(text.matchAll(CERTIFICATE), ([pem]) => new X509Certificate(pem))

@@ -1,0 +1,143 @@
+/**
+ * Decides when the cluster orders a certificate, and for which names. Pure.
+ *
+ *     begin                       renewAt ─► overdue                  end
+ *       ├────────────────────────────┼──────────┼──────────────────────┤
+ *
+ * Every span is a share of the certificate's lifetime, because lifetimes range from days to months.
+ *
+ * Invariants:
+ * - An attempt counts before it begins, and sets the wait until the next one. So a crash costs the authority
+ *   no more than a failure does.
+ * - Certificates that follow each other quickly wait longer and longer, whatever makes them due.
+ * - A name that the authority refuses delays the others, but does not block them.
+ */
+import type { Random } from '../../base/random.ts'
+import type { RenewalWindow } from './client.ts'
+
+/** The times in milliseconds between which a certificate is valid. */
+export interface Validity {
+  readonly begin: number
+  readonly end: number
+}
+
+/** The certificate that the settings and the brokers call for. */
+export interface Wish {
+  readonly names: readonly string[]
+  /** The directory and the profile. A certificate with other ones is replaced. */
+  readonly issuer: string
+  /** A hash of all settings that may decide whether an order fails. */
+  readonly settingsHash: string
+}
+
+export interface ScheduledCertificate extends Validity {
+  readonly names: readonly string[]
+  readonly issuer: string
+  readonly renewAt: number
+  readonly receivedAt: number
+  /** Number of certificates in a row, up to this one, that have followed each other quickly. */
+  readonly streak: number
+}
+
+export interface Attempt {
+  /** Number of attempts in a row that have not got all names. */
+  readonly count: number
+  readonly at: number
+  readonly waitMs: number
+  readonly settingsHash: string
+}
+
+export interface Schedule {
+  readonly certificate?: ScheduledCertificate | undefined
+  /** The last attempt. */
+  readonly attempt?: Attempt | undefined
+  /** The names that the authority has refused, each with the reason. */
+  readonly refused: Readonly<Record<string, string>>
+}
+
+const HOUR_MS = 3_600_000
+const WEEK_MS = 168 * HOUR_MS
+const SHORT_LIVED_MS = 240 * HOUR_MS
+const RETRY_MS_MAX = 6 * HOUR_MS
+/** Number of attempts for which a new name waits until a name of the present certificate works again. */
+const PATIENT_ATTEMPTS = 4
+
+/** Returns when to renew: at a random moment in the authority's window, or else by the lifetime. */
+export function renewalTimeOf({ begin, end }: Validity, ari?: { window: RenewalWindow; random: Random }) {
+  const lifetime = end - begin
+  if (!ari) return Math.floor(end - lifetime / (lifetime < SHORT_LIVED_MS ? 2 : 3))
+  const { window, random } = ari
+  const moment = window.start + ((window.end - window.start) * random.u32()) / 2 ** 32
+  return Math.floor(Math.min(moment, end - lifetime / 6))
+}
+
+/** Returns the time until the next question for ARI. RFC 9773 leaves the limits to the client. */
+export function ariWaitMs({ begin, end }: Validity, retryMs: number, retryAfterMs = RETRY_MS_MAX): number {
+  return Math.max(retryMs, Math.min(retryAfterMs, 24 * HOUR_MS, (end - begin) / 10))
+}
+
+/** Returns whether a renewal is so late that somebody should look. For 90 days, that takes 3 days. */
+export function isOverdue({ begin, end, renewAt }: ScheduledCertificate, now: number): boolean {
+  const lifetime = end - begin
+  // An order takes a while, however short the lifetime is.
+  return now >= renewAt + Math.max(lifetime / 30, Math.min(lifetime / 6, HOUR_MS))
+}
+
+/** Returns whether a certificate must be renewed, even if it has all names. */
+export function isDue({ certificate }: Schedule, wish: Wish, now: number): boolean {
+  return !certificate || now >= certificate.renewAt || certificate.issuer !== wish.issuer
+}
+
+/** Returns the names of the next order. Empty if the certificate needs none. */
+export function namesToOrder(schedule: Schedule, wish: Wish, now: number): readonly string[] {
+  const { certificate, attempt, refused } = schedule
+  const isNew = (name: string) => !certificate?.names.includes(name)
+  const isRefused = (name: string) => Object.hasOwn(refused, name)
+  const due = isDue(schedule, wish, now)
+  if (!due && !wish.names.some(isNew)) return []
+  // The clients of a name would fail as soon as the certificate loses it. Its broker may only be restarting.
+  const othersWait = wish.names.some(name => isNew(name) && !isRefused(name))
+  const isPatient =
+    certificate && !isOverdue(certificate, now) && !(othersWait && (attempt?.count ?? 0) >= PATIENT_ATTEMPTS)
+  const usable = wish.names.filter(name => !isRefused(name) || (isPatient && !isNew(name)))
+  return usable.length > 0 && (due || usable.some(isNew)) ? usable : wish.names
+}
+
+/** Returns whether the next attempt may begin. After a change of the settings, it follows soon. */
+export function mayAttempt({ attempt }: Schedule, wish: Wish, now: number, retryMs: number): boolean {
+  if (!attempt) return true
+  const waitMs = attempt.settingsHash === wish.settingsHash ? attempt.waitMs : retryMs
+  // A controller whose clock was years ahead must not stop its successors for that long.
+  return Math.abs(now - attempt.at) >= waitMs
+}
+
+/** Returns the attempt that begins now. */
+export function nextAttempt({ attempt }: Schedule, wish: Wish, now: number, retryMs: number): Attempt {
+  const { settingsHash } = wish
+  const count = (attempt?.settingsHash === settingsHash ? attempt.count : 0) + 1
+  return { count, at: now, waitMs: Math.min(retryMs * 2 ** (count - 1), RETRY_MS_MAX), settingsHash }
+}
+
+/** Returns the attempt after its failure. The authority may have asked for a longer wait. */
+export function afterFailure(attempt: Attempt, now: number, retryAfterMs = 0): Attempt {
+  return { ...attempt, at: now, waitMs: Math.max(attempt.waitMs, Math.min(retryAfterMs, WEEK_MS)) }
+}
+
+/** Returns the schedule with a certificate that the last attempt has brought. */
+export function afterIssue(
+  { certificate: previous, attempt, refused }: Schedule,
+  issued: Validity & Pick<Wish, 'names' | 'issuer'>,
+  now: number,
+  retryMs: number,
+): Schedule & { readonly certificate: ScheduledCertificate } {
+  const quickMs = Math.min((issued.end - issued.begin) / 4, WEEK_MS)
+  const streak = previous && Math.abs(now - previous.receivedAt) < quickMs ? previous.streak + 1 : 1
+  const leftOut = Object.entries(refused).filter(([name]) => !issued.names.includes(name))
+  const { count, waitMs } = leftOut.length > 0 ? attempt! : { count: 0, waitMs: 0 }
+  const pauseMs = Math.min(retryMs * 2 ** (streak - 1), quickMs)
+  return {
+    certificate: { ...issued, renewAt: renewalTimeOf(issued), receivedAt: now, streak },
+    attempt: { ...attempt!, count, at: now, waitMs: Math.max(waitMs, pauseMs) },
+    refused: Object.fromEntries(leftOut),
+  }
+}
