@@ -119,7 +119,7 @@ export interface Extensions {
    * The caller can claim other resources here, such as ports. `limiter` decides which of their clients can
    * connect. Returns what the broker registers of them. If the callback throws, the broker does not start.
    */
-  onLocked(limiter: ConnectionLimiter): Promise<ServiceListeners>
+  onLocked(limiter: ConnectionLimiter, certificates: Certificates): Promise<ServiceListeners>
   /** Called when the start begins to wait for other brokers. `reason` says what it waits for now. */
   readonly onJoining: (reason: () => string) => void
   /** Called whenever the broker begins to lead or to follow a partition of an internal topic. */
@@ -280,7 +280,9 @@ async function openBroker(start: Start, failed: Promise<Error>, close: () => Pro
   const metrics = registerMetrics(start, storage, cluster, context, open)
   const { server } = open
   const health = () =>
-    healthOf({ server, readiness, ...context }).concat(tiering.health(), start.extensions?.health() ?? [])
+    healthOf({ server, readiness, ...context }).concat(
+      ...[tiering, start.certificates, start.extensions].map(part => part?.health() ?? []),
+    )
   return {
     listeners: server.addresses,
     clusterId: context.cluster.clusterId,
@@ -310,7 +312,8 @@ async function openStorage(start: Start) {
   const producers = { expirationMs: config.value('producer.id.expiration.ms'), limit }
   const time = new RetentionClock(clock, logger)
   const folders = await openFolders(start, stops)
-  if (start.extensions) start.serviceListeners = await start.extensions.onLocked(start.limiter)
+  if (start.extensions)
+    start.serviceListeners = await start.extensions.onLocked(start.limiter, start.certificates)
   const shared = { pool, cache, producers, time }
   const directories = await openDirectories(start, folders, shared, {
     stops,
@@ -373,7 +376,7 @@ async function openCluster(start: Start, { folders, directories, producers, time
     floorOf,
   })
   stops.push(() => housekeeping.close())
-  certificates.follow(settings)
+  await certificates.start(cluster, settings)
   start.limiter.follow(settings)
   followSettings(settings, { cluster, topics, cleaner: housekeeping.cleaner, producers, certificates })
   const ignored = new IgnoredSettings(logger)
@@ -444,6 +447,7 @@ function contextOf(
     config,
     settings,
     alterations: new ConfigAlterations({ settings, cluster, logLevels, ignored, certificates }),
+    certificates,
     logLevels,
     apis: () => advertisedApis(handlers, context),
     cluster,

@@ -21,6 +21,7 @@ import type { Authorizer } from '../security/authorizer.ts'
 import type { PasswordLogins } from '../security/password-logins.ts'
 import type { Cleaner } from '../storage/directory/cleaner.ts'
 import type { LogDirectory } from '../storage/directory/log-directory.ts'
+import type { Certificates } from './certificates/certificates.ts'
 import type { ConnectionUsage } from './connections/connection-usage.ts'
 import type { ResponseMemory } from './connections/response-memory.ts'
 import type { DiskSpace } from './disk-space.ts'
@@ -51,6 +52,7 @@ export interface BrokerContext {
   /** The current settings. A value that was changed at run time overrides the one in `config`. */
   readonly settings: SettingsInForce
   readonly alterations: ConfigAlterations
+  readonly certificates: Pick<Certificates, 'manager' | 'byListener' | 'byPort'>
   readonly logLevels: LogLevels
   /** Returns the APIs that ApiVersions currently lists. */
   readonly apis: () => readonly ApiVersion[]

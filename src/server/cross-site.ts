@@ -100,7 +100,11 @@ export function hostNamesOf(config: Config, ports: readonly Port[]): string[] {
     ...config.listeners.flatMap(listener => [listener, listener.advertised ?? listener]),
   ]
   const hosts = [config.value('loggerhead.http.host'), ...addresses.map(({ host }) => host)]
-  return [...PRIVATE_NAMES, ...config.value(SETTING), ...hosts].map(normalized)
+  const certified = [
+    ...config.value('loggerhead.acme.names'),
+    ...config.value('loggerhead.certificates.names'),
+  ]
+  return [...PRIVATE_NAMES, ...config.value(SETTING), ...certified, ...hosts].map(normalized)
 }
 
 function normalized(name: string): string {

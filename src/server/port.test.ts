@@ -6,7 +6,9 @@ import type { HttpRequest, ServeOptions } from '../base/http.ts'
 import { type LogFields, silentLogger } from '../base/logger.ts'
 import { MemoryDisk } from '../base/memory-disk.ts'
 import type { Address } from '../base/network.ts'
+import { nodeWorld } from '../base/node/node-world.ts'
 import type { RpcStream } from '../base/rpc.ts'
+import { Certificates } from '../broker/certificates/certificates.ts'
 import { type Flag, loadConfig } from '../broker/settings/load.ts'
 import { allSettings } from '../services/catalogue.ts'
 import { parseEndpoint } from '../services/endpoints.ts'
@@ -49,7 +51,14 @@ async function open(
     hostNames: hostNamesOf(config, [port]),
     metrics: async () => ({ status: 203 }),
   }
-  const server = await openPort(context, port, load)
+  const certificates = new Certificates({
+    ...nodeWorld(),
+    disk: context.disk,
+    clock: context.clock,
+    config,
+    logger: context.logger,
+  })
+  const server = await openPort({ ...context, certificates }, port, load)
   const ask = async (headers: Record<string, string>, url = '/', method = 'GET') => {
     const header = (name: string) => headers[name]
     return (await served[0]!.handler({ method, url, header } as HttpRequest)).status

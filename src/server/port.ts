@@ -13,8 +13,9 @@ import { listenOnAll } from '../base/listen-on-all.ts'
 import type { Address, Listener } from '../base/network.ts'
 import { DEFAULT_RPC_LIMITS, type RpcMethod } from '../base/rpc.ts'
 import type { TlsServer } from '../base/tls.ts'
+import type { Certificates } from '../broker/certificates/certificates.ts'
+import type { ListenerTls, ListenerTlsOptions } from '../broker/certificates/listener-tls.ts'
 import type { ConnectionLimiter } from '../broker/connections/connection-limiter.ts'
-import { ListenerTls, type ListenerTlsOptions } from '../broker/certificates/listener-tls.ts'
 import { bindHosts, isLoopback } from '../broker/settings/listeners.ts'
 import { type Config, ConfigError } from '../broker/settings/load.ts'
 import { KeyStoreError } from '../security/key-store/key-store-error.ts'
@@ -33,9 +34,10 @@ export class PortError extends Error {
 }
 
 /** The parts that all ports of a broker share. */
-export interface PortContext extends Pick<ListenerTlsOptions, 'disk' | 'clock' | 'logger'> {
+export interface PortContext extends Pick<ListenerTlsOptions, 'clock' | 'logger'> {
   readonly config: Config
   readonly http: HttpServer
+  readonly certificates: Pick<Certificates, 'openPort' | 'manager'>
   readonly limiter: Pick<ConnectionLimiter, 'admitTo' | 'admitFromReserve'>
   /** The names that clients may have in `Host`, from `hostNamesOf`. */
   readonly hostNames: readonly string[]
@@ -158,13 +160,12 @@ function refuseWebhooks(handler: HttpHandler): HttpHandler {
     request.header(WEBHOOK_HEADER) === undefined ? handler(request) : Promise.resolve(refusal)
 }
 
-/** Reads the certificates. They are those of the listeners, unless `listener.name.NAME.ssl.*` has others. */
 async function openTls(context: PortContext, name: string, setting: string): Promise<ListenerTls> {
-  const { config, disk, clock, logger } = context
   try {
-    // Clients log in here with a password. So they show a certificate only if the settings with the prefix
-    // demand it, as for a listener with logins.
-    return await ListenerTls.open({ settings: config, disk, clock, logger }, name, 'SASL_SSL')
+    return await context.certificates.openPort(
+      name,
+      context.hostNames.filter(host => !host.startsWith('*')),
+    )
   } catch (error) {
     if (!(error instanceof KeyStoreError)) throw error
     throw new ConfigError([`${setting} needs TLS: ${error.message}`])

@@ -12,6 +12,7 @@ import { NO_BODY } from '../base/http-exchange.ts'
 import type { Address } from '../base/network.ts'
 import type { BlobLogs, BlobMachine } from '../blob-log/blob-log.ts'
 import { type Broker, type Extensions, type StartOptions, startBroker } from '../broker/broker.ts'
+import { usesSource } from '../broker/settings/security/certificate-sources.ts'
 import { PeerMethod } from '../cluster/links/peer-methods.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import type { Services } from '../services/catalogue.ts'
@@ -74,19 +75,22 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
   const phase = new Phase(services)
   const metrics = healthRoutes(phase)
   let healthPort: OpenPort | undefined
+  let challengePort: OpenPort | undefined
   const extensions: Extensions = {
     topics: services.flatMap(({ topics }) => topics),
     limits: definitions.flatMap(({ limits = [] }) => limits),
-    async onLocked(limiter) {
+    async onLocked(limiter, certificates) {
       onLocked?.()
       const hostNames = hostNamesOf(
         start.config,
         services.flatMap(({ port }) => port ?? []),
       )
-      const context = { ...start, limiter, hostNames, metrics }
+      const context = { ...start, limiter, certificates, hostNames, metrics }
       healthPort = await openHealthPort(context, metrics, () => phase.context)
       const listeners = []
       for (const service of services) listeners.push(...(await service.listen(context)))
+      if (usesSource(start.config, 'acme'))
+        challengePort = await (await import('./challenge-port.ts')).openChallengePort(context)
       return listeners
     },
     onJoining: reason => phase.join(reason),
@@ -96,7 +100,7 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
     health: () => services.flatMap(service => service.health()),
     recordChecks: rules => services.find(({ definition }) => definition.checksRecords)?.checkOf(rules),
   }
-  const closeServices = () => Promise.all(services.map(service => service.close()))
+  const closeServices = () => Promise.all([...services, challengePort].map(one => one?.close()))
   try {
     const broker = await startBroker({ ...start, extensions })
     serveCalls(broker, services)

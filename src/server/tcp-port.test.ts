@@ -12,6 +12,8 @@ import { MemoryDisk } from '../base/memory-disk.ts'
 import type { Network } from '../base/network.ts'
 import { NodeClock } from '../base/node/node-clock.ts'
 import { NodeNetwork } from '../base/node/node-network.ts'
+import { nodeWorld } from '../base/node/node-world.ts'
+import { Certificates } from '../broker/certificates/certificates.ts'
 import { loadConfig } from '../broker/settings/load.ts'
 import { allSettings } from '../services/catalogue.ts'
 import { portOf } from '../services/port.ts'
@@ -40,7 +42,14 @@ async function open(network: Network, clock: Clock, tcp: TcpHandler, settings = 
     ...{ logger: { ...silentLogger, limited }, hostNames: [], metrics: () => never },
     limiter: { admitTo: () => admit, admitFromReserve: admit },
   }
-  const port = await openTcpPort(context, portOf(volumes.port, config), {
+  const certificates = new Certificates({
+    ...nodeWorld(),
+    disk: context.disk,
+    clock: context.clock,
+    config,
+    logger: context.logger,
+  })
+  const port = await openTcpPort({ ...context, certificates }, portOf(volumes.port, config), {
     load: async () => ({ ...unavailable(''), tcp }),
     logBug: error => lines.push(`bug: ${error}`),
   })

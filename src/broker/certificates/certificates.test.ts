@@ -6,10 +6,11 @@ import { ManualClock } from '../../../test/support/manual-clock.ts'
 import type { IssuedCertificate } from '../../base/certificates/certificate.ts'
 import { replaceFile } from '../../base/disk.ts'
 import { MemoryDisk } from '../../base/memory-disk.ts'
-import { Authority } from '../../base/node/authority.ts'
+import { newAuthority } from '../../base/node/authority.ts'
 import { NodeNetwork } from '../../base/node/node-network.ts'
-import { Certificates } from './certificates.ts'
+import { NodeRandom } from '../../base/node/node-random.ts'
 import { loadConfig } from '../settings/load.ts'
+import { Certificates } from './certificates.ts'
 
 const [key = '', certificate = ''] = certificateText('server.pem').split(/(?=-----BEGIN CERT)/)
 const authority = certificateText('authority.pem')
@@ -34,6 +35,7 @@ function open(settings: Record<string, string> = {}) {
   })
   return Certificates.open({
     config,
+    random: new NodeRandom(),
     network,
     disk: new MemoryDisk(),
     clock: new ManualClock(),
@@ -61,7 +63,7 @@ test('brokers that trust no authority of their own do not start', async () => {
 })
 
 const DAY_MS = 86_400_000
-const issuer = Authority.create(Date.now() - 10 * DAY_MS)
+const issuer = newAuthority(Date.now() - 10 * DAY_MS)
 const pemOf = ({ key, certificate }: IssuedCertificate) => Buffer.from(key + certificate)
 const issued = (host: string, ageDays = 0) => pemOf(issuer.issue([host], 1, Date.now() - ageDays * DAY_MS))
 const fixture = (name: string) => readFileSync(certificatePath(name))
@@ -79,7 +81,14 @@ async function openStore(store: Buffer, settings: Record<string, string> = {}, t
   const config = loadConfig({ overrides: { ...NODE, ...stores, ...settings } })
   const { lines, logger } = loggedLines()
   const clock = new ManualClock(Date.now())
-  const certificates = await Certificates.open({ config, disk, clock, logger, network })
+  const certificates = await Certificates.open({
+    config,
+    disk,
+    clock,
+    logger,
+    network,
+    random: new NodeRandom(),
+  })
   onTestFinished(() => certificates.close())
   const [tls] = certificates.byListener.values()
   const replace = async (path: string, content: Buffer) => {

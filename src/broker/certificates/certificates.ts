@@ -1,23 +1,65 @@
-/** Keeps the certificates of all listeners with TLS, from the start of the broker to its end. */
+/** Keeps the certificates of all listeners and ports with TLS, from the start of the broker to its end. */
 
-import type { Network } from '../../base/network.ts'
+import type { HostProcess } from '../../base/host-process.ts'
+import { LOCAL_HOSTS } from '../../base/ip-address.ts'
+import type { Logger } from '../../base/logger.ts'
+import type { World } from '../../base/world.ts'
 import type { PeerTls } from '../../cluster/links/peer-tls.ts'
+import { parseAuthorities } from '../../security/key-store/key-store.ts'
 import { KeyStoreError } from '../../security/key-store/key-store-error.ts'
-import { type ListenerSettings, ListenerTls, type ListenerTlsOptions } from './listener-tls.ts'
 import type { EffectiveName, ValueOf } from '../settings/broker-settings.ts'
 import type { ListenerConfig } from '../settings/listeners.ts'
 import type { Config } from '../settings/load.ts'
 import { ConfigError } from '../settings/load.ts'
 import { isWildcard, registeredAddress } from '../settings/quorum.ts'
+import {
+  certificateSourceOf,
+  hasKeyStore,
+  usesAuthority,
+  usesSource,
+} from '../settings/security/certificate-sources.ts'
+import type { CertificateManager, ManagedNode } from './certificate-manager.ts'
+import { type ListenerSettings, ListenerTls, type ManagedCertificate, readStore } from './listener-tls.ts'
+
+export interface CertificatesOptions
+  extends Pick<World, 'disk' | 'clock' | 'random' | 'network' | 'openDns'> {
+  readonly config: Config
+  readonly logger: Logger
+  readonly host?: Pick<HostProcess, 'machineName'>
+}
+
+/** The ports that answer before the cluster has a certificate: those for health, and for challenges. */
+const EARLY_PORTS = ['http', 'acme']
+
+type FixedSettings = { readonly [N in EffectiveName]?: ValueOf<N> }
+
+/**
+ * The settings of links with the cluster's authority. Only the proof of the secret lets a broker in, and only
+ * TLS 1.3 always binds that proof to one session (RFC 9266).
+ */
+const BOUND_LINKS: FixedSettings = {
+  'ssl.client.auth': 'none',
+  'ssl.keystore.location': null,
+  'ssl.keystore.key': null,
+  'ssl.enabled.protocols': ['TLSv1.3'],
+  'ssl.protocol': 'TLSv1.3',
+  'ssl.cipher.suites': [],
+}
 
 export class Certificates {
-  readonly byListener: ReadonlyMap<string, ListenerTls>
-
+  readonly byListener = new Map<string, ListenerTls>()
+  /** The certificates of the ports for HTTP and of services, by the name of the port. */
+  readonly byPort = new Map<string, ListenerTls>()
+  /** Undefined if all certificates come from files. */
+  manager: CertificateManager | undefined
+  readonly #options: CertificatesOptions
   readonly #config: Config
+  readonly #hostsOfPorts = new Set<string>()
 
-  private constructor(byListener: ReadonlyMap<string, ListenerTls>, config: Config) {
-    this.byListener = byListener
-    this.#config = config
+  /** Has no listeners, and only certificates from files. A broker needs `open`. */
+  constructor(options: CertificatesOptions) {
+    this.#options = options
+    this.#config = options.config
   }
 
   /** How the brokers of the cluster encrypt the links between them, or null if they do not. */
@@ -28,51 +70,90 @@ export class Certificates {
     const { context, handshakeMs, failed, clientCertificates } = server
     const isOptional = this.#config.value('loggerhead.cluster.tls.optional')
     const checksName = this.#config.valueFor(server.listener, 'ssl.endpoint.identification.algorithm') !== ''
+    const acceptsAnyCertificate = certificateSourceOf(this.#config, server.listener) === 'cluster'
     return {
       server: { context, handshakeMs, failed, clientCertificates, acceptsPlain: isOptional },
-      client: { context, checksName },
+      client: { context, checksName, acceptsAnyCertificate },
       isOptional,
-      needsSecret: this.#config.quorum?.listener.protocol === 'SASL_SSL',
+      needsSecret: acceptsAnyCertificate || this.#config.quorum?.listener.protocol === 'SASL_SSL',
     }
   }
 
   /** Reads the certificates. Throws a `ConfigError` with all problems if some of them cannot be used. */
-  static async open(
-    options: Omit<ListenerTlsOptions, 'settings'> & { config: Config; network: Network },
-  ): Promise<Certificates> {
+  static async open(options: CertificatesOptions): Promise<Certificates> {
     const { config, network } = options
     const problems: string[] = []
-    const byListener = new Map<string, ListenerTls>()
+    const certificates = new Certificates(options)
+    if (usesSource(config, 'acme') || usesAuthority(config)) await certificates.#openManager()
     const controller = config.quorum?.listener
-    for (const listener of [...config.listeners, ...(controller ? [controller] : [])]) {
+    for (const listener of allListenersOf(config)) {
       const { name, protocol } = listener
       if (protocol !== 'SSL' && protocol !== 'SASL_SSL') continue
+      const managed = certificates.#managedOf(name, listener === controller)
       const own = {
         settings: settingsOf(config, name, config),
         hosts: hostsOf(config, listener),
-        trialNetwork: listener === controller ? network : undefined,
+        trialNetwork: listener === controller && !managed ? network : undefined,
+        managed,
       }
       try {
-        byListener.set(name, await ListenerTls.open({ ...options, ...own }, name, protocol))
+        certificates.byListener.set(name, await ListenerTls.open({ ...options, ...own }, name, protocol))
       } catch (error) {
         if (!(error instanceof KeyStoreError)) throw error
         problems.push(`the listener ${name} needs TLS: ${error.message}`)
       }
     }
-    const certificates = new Certificates(byListener, config)
     if (problems.length === 0) return certificates
     certificates.close()
     throw new ConfigError(problems)
   }
 
-  /** Takes the settings from now on from a source that changes while the broker runs. */
-  follow(settings: ListenerSettings): void {
+  /**
+   * Reads the certificates of a port whose clients use these hosts. They are those of the listeners, unless
+   * `listener.name.NAME.*` has others. Throws a `KeyStoreError`.
+   */
+  async openPort(name: string, hosts: readonly string[]): Promise<ListenerTls> {
+    for (const host of hosts) this.#hostsOfPorts.add(host)
+    const managed = this.#managedOf(name, EARLY_PORTS.includes(name))
+    // Clients log in here with a password. So they show a certificate only if the settings with the prefix
+    // demand it, as for a listener with logins.
+    const { disk, clock, logger } = this.#options
+    const tls = await ListenerTls.open(
+      { settings: this.#config, disk, clock, logger, managed },
+      name,
+      'SASL_SSL',
+    )
+    this.byPort.set(name, tls)
+    return tls
+  }
+
+  /** Returns the check of the certificates that renew themselves. A broker without one is not ready. */
+  health(): { name: string; ok: boolean; reason?: string }[] {
+    if (!this.manager) return []
+    const all = [...this.byListener.values(), ...this.byPort.values()]
+    const lacking = all.filter(({ endsAt }) => endsAt === undefined).map(({ listener }) => listener)
+    const reasons = this.manager.status().flatMap(({ source, problem, leftOut }) => {
+      const names = Object.keys(leftOut)
+      const reason = problem ?? (names.length > 0 ? `${names.join(', ')} left out` : undefined)
+      return reason === undefined ? [] : `${source}: ${reason}`
+    })
+    if (lacking.length > 0) reasons.unshift(`no certificate yet for ${lacking.join(', ')}`)
+    const check = { name: 'certificates', ok: lacking.length === 0 }
+    return [reasons.length === 0 ? check : { ...check, reason: reasons.join('; ') }]
+  }
+
+  /**
+   * Follows the metadata from now on: the settings that change while the broker runs, and the certificates
+   * that renew themselves. Throws a `ConfigError` if the passphrase is wrong.
+   */
+  async start(node: ManagedNode, settings: ListenerSettings): Promise<void> {
     for (const tls of this.byListener.values()) tls.follow(settingsOf(this.#config, tls.listener, settings))
+    await this.manager?.start(node)
   }
 
   /** Reads all certificates again, because a setting has changed. */
   async reread(): Promise<void> {
-    for (const tls of this.byListener.values()) await tls.reread()
+    for (const tls of [...this.byListener.values(), ...this.byPort.values()]) await tls.reread()
   }
 
   /** Throws a `KeyStoreError` if a listener could not use the certificates in these settings. */
@@ -82,8 +163,57 @@ export class Certificates {
   }
 
   close(): void {
+    this.manager?.close()
     for (const tls of this.byListener.values()) tls.close()
   }
+
+  async #openManager(): Promise<void> {
+    const { config, disk } = this.#options
+    const { CertificateManager } = await import('./certificate-manager.ts')
+    const path = usesSource(config, 'acme') ? config.value('loggerhead.acme.authority') : null
+    const read = (file: Buffer) => parseAuthorities(String(file))
+    const authorities = path
+      ? await readStore('loggerhead.acme.authority', path, disk, 'PEM', read).catch(({ message }) => {
+          throw new ConfigError([message])
+        })
+      : undefined
+    const own = { authorities, hosts: () => this.#hosts(), onChange: () => this.reread() }
+    this.manager = new CertificateManager({ ...this.#options, ...own })
+  }
+
+  /** `isEarly` says that the listener must work before the cluster has a certificate. */
+  #managedOf(listener: string, isEarly: boolean): ManagedCertificate | undefined {
+    const { manager } = this
+    const source = listener === 'acme' ? 'acme' : certificateSourceOf(this.#config, listener)
+    if (source === 'file' || !manager) return undefined
+    const needsStandIn = isEarly && !hasKeyStore(settingsOf(this.#config, listener, this.#config), listener)
+    const answers = source === 'acme' && this.#config.value('loggerhead.acme.challenge') === 'tls-alpn-01'
+    return {
+      identity: () =>
+        (source === 'acme' ? manager.acme : manager.authority)?.identity ??
+        (needsStandIn ? manager.standIn : undefined),
+      answerChallenge: answers ? name => manager.acme?.answerTls(name) : undefined,
+    }
+  }
+
+  /** Returns the names and addresses under which others may reach this broker. */
+  #hosts(): string[] {
+    const { config, host } = this.#options
+    const hosts = [
+      ...allListenersOf(config).flatMap(listener => [...hostsOf(config, listener), listener.host]),
+      ...this.#hostsOfPorts,
+      ...config.value('loggerhead.certificates.names'),
+      host?.machineName ?? '',
+      ...LOCAL_HOSTS,
+    ]
+    return [
+      ...new Set(hosts.filter(one => !isWildcard(one)).map(one => one.toLowerCase().replace(/\.$/, ''))),
+    ]
+  }
+}
+
+function allListenersOf({ listeners, quorum }: Config): readonly ListenerConfig[] {
+  return quorum ? [...listeners, quorum.listener] : listeners
 }
 
 /** Returns the hosts of which one is the name by which others reach a listener. Empty if it is not known. */
@@ -101,11 +231,14 @@ function hostsOf({ quorum, nodeId }: Config, listener: ListenerConfig): string[]
  * would count, and anybody can get a certificate from one of them. With SASL_SSL, it is the secret that
  * lets a broker in.
  */
-function settingsOf({ quorum }: Config, listener: string, settings: ListenerSettings): ListenerSettings {
-  if (listener !== quorum?.listener.name || quorum.listener.protocol !== 'SSL') return settings
+function settingsOf(config: Config, listener: string, settings: ListenerSettings): ListenerSettings {
+  if (listener !== config.quorum?.listener.name) return settings
+  const isManaged = certificateSourceOf(config, listener) === 'cluster'
+  if (!isManaged && config.quorum.listener.protocol !== 'SSL') return settings
+  const fixed: FixedSettings = isManaged ? BOUND_LINKS : { 'ssl.client.auth': 'required' }
   return {
     hasOwn: (listener, name) => settings.hasOwn(listener, name),
     valueFor: <N extends EffectiveName>(listener: string, name: N) =>
-      name === 'ssl.client.auth' ? ('required' as ValueOf<N>) : settings.valueFor(listener, name),
+      name in fixed ? (fixed[name] as ValueOf<N>) : settings.valueFor(listener, name),
   }
 }

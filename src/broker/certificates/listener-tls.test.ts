@@ -6,10 +6,11 @@ import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { replaceFile } from '../../base/disk.ts'
 import { MemoryDisk } from '../../base/memory-disk.ts'
 import { NodeNetwork } from '../../base/node/node-network.ts'
-import { Certificates } from './certificates.ts'
-import { ListenerTls } from './listener-tls.ts'
+import { NodeRandom } from '../../base/node/node-random.ts'
 import type { SecurityProtocol } from '../settings/listeners.ts'
 import { loadConfig } from '../settings/load.ts'
+import { Certificates } from './certificates.ts'
+import { ListenerTls } from './listener-tls.ts'
 
 const STORE = '/tls/server.pem'
 const TRUST = '/tls/authority.pem'
@@ -109,5 +110,7 @@ test.each<[Record<string, string>, string]>([
   [{ 'ssl.enabled.protocols': 'TLSv1.3', 'ssl.protocol': 'TLSv1.2' }, 'leave no version of TLS'],
 ])('the broker does not start with %j', async (settings, problem) => {
   const { config, options } = await openFiles({ listeners: 'SSL://localhost:0', ...settings })
-  await expect(Certificates.open({ ...options, config, network: new NodeNetwork() })).rejects.toThrow(problem)
+  await expect(
+    Certificates.open({ ...options, config, network: new NodeNetwork(), random: new NodeRandom() }),
+  ).rejects.toThrow(problem)
 })

@@ -8,6 +8,9 @@
  * - On a listener for clients, a fault is only a warning at the start. The broker does not know what its
  *   clients check, and the cluster still needs its replicas.
  * - A renewal that would add a fault is refused, and the old certificate stays in use.
+ *
+ * A certificate that renews itself was checked by `certificate-manager`. Until the first one arrives, the
+ * listener uses its key store if it has one, and otherwise refuses handshakes.
  */
 import type { Clock, Timer } from '../../base/clock.ts'
 import { type Disk, hasCode, readWhole } from '../../base/disk.ts'
@@ -26,6 +29,7 @@ import { KeyStoreError } from '../../security/key-store/key-store-error.ts'
 import { PrincipalRules } from '../../security/principal-rules.ts'
 import type { EffectiveName, ValueOf } from '../settings/broker-settings.ts'
 import type { SecurityProtocol } from '../settings/listeners.ts'
+import { hasKeyStore } from '../settings/security/certificate-sources.ts'
 import { opensslCiphers } from '../settings/tls-ciphers.ts'
 import { tlsSettings } from '../settings/tls-settings.ts'
 import { findHandshakeFault } from './trial-handshake.ts'
@@ -51,12 +55,19 @@ export interface ListenerTlsOptions {
   readonly hosts?: readonly string[]
   /** The network for a trial handshake. Only the listener for other brokers has one. */
   readonly trialNetwork?: Network | undefined
+  /** Undefined if the certificate comes from files. */
+  readonly managed?: ManagedCertificate | undefined
+}
+
+/** The source of a certificate that renews itself. */
+export interface ManagedCertificate extends Pick<TlsServer, 'answerChallenge'> {
+  readonly identity: () => Identity | undefined
 }
 
 /** The certificates and rules that the settings of a listener amount to. */
 interface Loaded {
   readonly context: TlsContext
-  readonly identity: Identity
+  readonly identity: Identity | undefined
 }
 
 export class ListenerTls implements TlsServer {
@@ -95,9 +106,9 @@ export class ListenerTls implements TlsServer {
     listener: string,
     protocol: SecurityProtocol = 'SSL',
   ): Promise<ListenerTls> {
-    const { settings, disk } = options
-    const source = await sourceOf(settings, disk, listener)
-    const loaded = await load(settings, disk, listener, protocol)
+    const { settings } = options
+    const source = await sourceOf(settings, options, listener)
+    const loaded = await load(settings, options, listener, protocol)
     const tls = new ListenerTls(options, listener, protocol, loaded)
     await tls.#requireValid(loaded, settings)
     tls.#source = source
@@ -110,14 +121,19 @@ export class ListenerTls implements TlsServer {
     return clientCertificatesOf(this.#settings, this.listener, this.#protocol)
   }
 
-  /** Time in milliseconds at which the certificate ends. */
-  get endsAt(): number {
-    return this.#loaded.identity.endsAt
+  /** Time in milliseconds at which the certificate ends. Undefined before the first one. */
+  get endsAt(): number | undefined {
+    return this.#loaded.identity?.endsAt
+  }
+
+  get answerChallenge(): TlsServer['answerChallenge'] {
+    return this.#options.managed?.answerChallenge
   }
 
   readonly context = (): TlsContext => this.#loaded.context
 
-  readonly failed = (client: string, reason: string): void => {
+  readonly failed = (client: string, cause: string): void => {
+    const reason = this.#loaded.identity ? cause : 'the listener has no certificate yet'
     this.failures++
     const fields = { event: 'tls-failed', listener: this.listener, client, reason }
     this.#options.logger.limited(`tls ${client}`, fields, 'a client could not connect with TLS')
@@ -137,11 +153,11 @@ export class ListenerTls implements TlsServer {
 
   /** Reads the certificates again. If they cannot be used, the old ones stay. */
   async reread(): Promise<void> {
-    const { disk, logger } = this.#options
+    const { logger } = this.#options
     const { listener } = this
     try {
       // Decrypting a store takes many milliseconds, so an unchanged one is left alone.
-      const source = await sourceOf(this.#settings, disk, listener)
+      const source = await sourceOf(this.#settings, this.#options, listener)
       if (source !== this.#source) await this.#renew()
       this.#source = source
       this.#problem = ''
@@ -160,10 +176,11 @@ export class ListenerTls implements TlsServer {
    * another subject or for other hosts.
    */
   async requireUsable(settings: ListenerSettings): Promise<void> {
-    const loaded = await load(settings, this.#options.disk, this.listener, this.#protocol)
+    const loaded = await load(settings, this.#options, this.listener, this.#protocol)
     await this.#requireValid(loaded, settings)
-    const { identity } = loaded
-    const { subject, hosts } = this.#loaded.identity
+    if (this.#options.managed) return
+    const identity = loaded.identity!
+    const { subject, hosts } = this.#loaded.identity!
     const allows = (name: 'ssl.allow.dn.changes' | 'ssl.allow.san.changes') =>
       settings.valueFor(this.listener, name)
     if (identity.subject !== subject && !allows('ssl.allow.dn.changes'))
@@ -183,18 +200,19 @@ export class ListenerTls implements TlsServer {
 
   async #renew(): Promise<void> {
     const { listener } = this
-    const loaded = await load(this.#settings, this.#options.disk, listener, this.#protocol)
+    const loaded = await load(this.#settings, this.#options, listener, this.#protocol)
     if (JSON.stringify(loaded) === JSON.stringify(this.#loaded)) return
     await this.#requireValid(loaded, this.#settings)
     this.#loaded = loaded
-    const until = new Date(loaded.identity.endsAt).toISOString()
+    const until = loaded.identity && new Date(loaded.identity.endsAt).toISOString()
     const fields = { event: 'certificates-changed', listener, until }
     this.#options.logger.info(fields, 'new connections use new certificates')
   }
 
   /** Throws a `KeyStoreError` if a certificate must not be used, by the rules at the top of this file. */
   async #requireValid(loaded: Loaded, settings: ListenerSettings): Promise<void> {
-    const { trialNetwork } = this.#options
+    const { trialNetwork, managed } = this.#options
+    if (managed) return
     const value = <N extends EffectiveName>(name: N) => settings.valueFor(this.listener, name)
     const tolerated = trialNetwork ? [] : this.#faultsOf(this.#loaded, settings).map(({ kind }) => kind)
     const fault = this.#faultsOf(loaded, settings).find(({ kind }) => !tolerated.includes(kind))
@@ -213,6 +231,7 @@ export class ListenerTls implements TlsServer {
 
   #faultsOf({ identity }: Loaded, settings: ListenerSettings): CertificateFault[] {
     const { hosts = [], trialNetwork, clock } = this.#options
+    if (!identity) return []
     const checksName = settings.valueFor(this.listener, 'ssl.endpoint.identification.algorithm') !== ''
     const isClient =
       trialNetwork !== undefined && clientCertificatesOf(settings, this.listener, this.#protocol) !== 'none'
@@ -246,23 +265,29 @@ export class ListenerTls implements TlsServer {
 }
 
 /** Returns a text that changes whenever a setting for TLS or one of the files changes. */
-async function sourceOf(settings: ListenerSettings, disk: Disk, listener: string): Promise<string> {
+async function sourceOf(
+  settings: ListenerSettings,
+  { disk, managed }: ListenerTlsOptions,
+  listener: string,
+): Promise<string> {
   const names = Object.keys(tlsSettings) as (keyof typeof tlsSettings)[]
   const files = (['ssl.keystore.location', 'ssl.truststore.location'] as const).map(name => {
     const path = settings.valueFor(listener, name)
     return path && readWhole(disk, path).then(file => file.toString('base64'), String)
   })
-  return JSON.stringify([names.map(name => settings.valueFor(listener, name)), await Promise.all(files)])
+  const values = names.map(name => settings.valueFor(listener, name))
+  return JSON.stringify([values, managed?.identity()?.certificate, await Promise.all(files)])
 }
 
 async function load(
   settings: ListenerSettings,
-  disk: Disk,
+  { disk, managed }: ListenerTlsOptions,
   listener: string,
   protocol: SecurityProtocol,
 ): Promise<Loaded> {
   const value = <N extends EffectiveName>(name: N) => settings.valueFor(listener, name)
-  const identity = await loadIdentity(value, disk)
+  const hasFile = !managed || hasKeyStore(settings, listener)
+  const identity = managed?.identity() ?? (hasFile ? await loadIdentity(value, disk) : undefined)
   const authorities = await loadAuthorities(value, disk)
   const asks = clientCertificatesOf(settings, listener, protocol)
   if (asks !== 'none' && authorities === undefined) {
@@ -270,7 +295,7 @@ async function load(
     throw new KeyStoreError(`${what}: set ssl.truststore.location`)
   }
   const ciphers = opensslCiphers(value('ssl.cipher.suites'))
-  const { key, certificate } = identity
+  const { key, certificate } = identity ?? {}
   const versions = versionsOf(value('ssl.enabled.protocols'), value('ssl.protocol'), ciphers)
   return { identity, context: { key, certificate, authorities, versions, ciphers: ciphers?.join(':') } }
 }
@@ -296,7 +321,9 @@ async function loadIdentity(value: ReadValue, disk: Disk): Promise<Identity> {
     )
   }
   if (key === null || chain === null)
-    throw new KeyStoreError('there is no certificate: set ssl.keystore.location')
+    throw new KeyStoreError(
+      'there is no certificate: set ssl.keystore.location, or loggerhead.certificate to acme or cluster',
+    )
   return explained('ssl.keystore.key', () => parseIdentity(key, chain, keyPassword))
 }
 
@@ -311,7 +338,8 @@ async function loadAuthorities(value: ReadValue, disk: Disk): Promise<string | u
   return text === null ? undefined : explained('ssl.truststore.certificates', () => parseAuthorities(text))
 }
 
-async function readStore<T>(
+/** Reads the file of a setting. Throws a `KeyStoreError` that names both. */
+export async function readStore<T>(
   setting: string,
   path: string,
   disk: Disk,

@@ -20,6 +20,7 @@ import type { Authorizer } from '../../security/authorizer.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { ProducerLimit } from '../../storage/log/producers/producer-limit.ts'
 import type { TailCache } from '../../storage/log/tail-cache.ts'
+import type { ListenerTls } from '../certificates/listener-tls.ts'
 import type { ConnectionLimiter } from '../connections/connection-limiter.ts'
 import type { ResponseMemory } from '../connections/response-memory.ts'
 import type { Server } from '../connections/server.ts'
@@ -28,7 +29,6 @@ import type { StateEngines } from '../groups/state-engines.ts'
 import type { Housekeeping } from '../housekeeping.ts'
 import type { KeyCounter } from '../key-counter.ts'
 import type { KeyValueStore } from '../kv/key-value-store.ts'
-import type { ListenerTls } from '../certificates/listener-tls.ts'
 import type { Logins } from '../logins/logins.ts'
 import { TRACKED_CLIENTS_MAX } from '../quotas/quota-accounts.ts'
 import type { Throttle } from '../quotas/throttle.ts'
@@ -159,7 +159,7 @@ function registerConnections(metrics: Metrics, { settings, server, limiter }: Me
   metrics.gauge(
     'loggerhead_tls_certificate_end_seconds',
     'Time at which the certificate of a listener ends, in seconds since 1970.',
-    ofListeners(({ endsAt }) => endsAt / 1_000),
+    ofListeners(({ endsAt }) => (endsAt ?? 0) / 1_000),
   )
   metrics.counter(
     'loggerhead_connections_closed_total',

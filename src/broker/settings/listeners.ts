@@ -65,6 +65,8 @@ export interface ListenerTexts {
   interBrokerName: string | null
   /** Returns whether the clients of a listener must show a certificate, if it has TLS. */
   needsCertificate: (name: string) => boolean
+  /** Returns whether the listener for other nodes has TLS, if the map of protocols does not say. */
+  encryptsLinks?: (name: string) => boolean
   /** Whether this node serves clients. */
   isBroker: boolean
   /**
@@ -130,7 +132,8 @@ export function parseListeners(texts: ListenerTexts): ParsedListeners {
   // As in Kafka, a listener for controllers needs no entry in the map of protocols.
   const controller = ofControllers && {
     name: ofControllers.name,
-    protocol: protocols.get(ofControllers.name) ?? 'PLAINTEXT',
+    protocol:
+      protocols.get(ofControllers.name) ?? (texts.encryptsLinks?.(ofControllers.name) ? 'SSL' : 'PLAINTEXT'),
     host: ofControllers.host,
     port: ofControllers.port,
     bindHosts: bindHosts(ofControllers.host),
@@ -209,7 +212,8 @@ function parseListener(setting: string, text: string): Endpoint {
   return { name: name.toUpperCase(), host: bracketed ?? plain, port, text }
 }
 
-function parseProtocolMap(text: string): Map<string, SecurityProtocol> {
+/** Returns the protocols of `listener.security.protocol.map`, by listener. */
+export function parseProtocolMap(text: string): Map<string, SecurityProtocol> {
   const pairs = text
     .split(',')
     .map(pair => pair.trim())

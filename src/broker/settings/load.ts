@@ -40,6 +40,7 @@ import {
   registeredAddress,
   requireSecretForLogin,
 } from './quorum.ts'
+import { certificateProblems } from './security/certificate-sources.ts'
 import { findHalfKey, idleSecurityWarnings } from './security/idle-settings.ts'
 import { LONG_MAX, type Setting, SettingError } from './setting.ts'
 import { storeProblems, storeWarnings } from './tiering/store-checks.ts'
@@ -188,9 +189,10 @@ export class Config implements SettingsReader {
     const problems = contradictions(this)
     const { listeners, quorum, notices } = this.#listen(problems)
     problems.push(...loginProblems(listeners, this), ...storeProblems(this), ...findHalfKey(this.given))
-    if (problems.length > 0) throw new ConfigError(problems)
     this.listeners = listeners
     this.quorum = quorum
+    problems.push(...certificateProblems(this))
+    if (problems.length > 0) throw new ConfigError(problems)
     const warnings = [
       ...loginWarnings(listeners, this),
       ...idleSecurityWarnings(this),
@@ -278,6 +280,10 @@ export class Config implements SettingsReader {
         advertisedHost: this.#advertisedHost(cluster?.servers ?? []),
         protocolMap: this.value('listener.security.protocol.map'),
         needsCertificate: name => this.valueFor(name, 'ssl.client.auth') === 'required',
+        encryptsLinks: name => {
+          const source = this.valueFor(name, 'loggerhead.certificate')
+          return source === 'cluster' || (source === 'acme' && secret !== null)
+        },
         isBroker: roles.includes('broker'),
         cluster: cluster ?? null,
       })

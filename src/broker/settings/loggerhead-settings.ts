@@ -4,10 +4,12 @@
  * This file is long because it is one table.
  */
 
+import { certificateSettings } from './security/certificate-settings.ts'
 import { usersSetting } from './security/user-list.ts'
 import { boolean, double, int, list, long, password, string } from './setting.ts'
 
 export const loggerheadSettings = {
+  ...certificateSettings,
   'loggerhead.advertised.host': string(null, {
     pattern: {
       test: /^(?!0\.0\.0\.0$|::$)([\w.-]*|[0-9a-fA-F:.]+)$/,

@@ -11,6 +11,7 @@
 import type { HttpHandler, HttpRequest, HttpResponse } from '../../base/http.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { World } from '../../base/world.ts'
+import { Certificates } from '../../broker/certificates/certificates.ts'
 import type { Config } from '../../broker/settings/load.ts'
 import { hostNamesOf } from '../../server/cross-site.ts'
 import { isMonitoringPath, openHealthPort } from '../../server/health-port.ts'
@@ -33,7 +34,11 @@ export function openWorkersPort(
   const admit = () => () => {}
   const limiter = { admitFromReserve: admit, admitTo: () => admit }
   const hostNames = hostNamesOf(config, [])
-  return openHealthPort({ ...world, config, logger, limiter, hostNames, metrics: routes }, routes)
+  const certificates = new Certificates({ ...world, config, logger })
+  return openHealthPort(
+    { ...world, config, logger, limiter, certificates, hostNames, metrics: routes },
+    routes,
+  )
 }
 
 export function workerRoutes(channels: Channels): HttpHandler {

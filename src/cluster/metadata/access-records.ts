@@ -1,10 +1,12 @@
-/** Converts the changes of users and access rules to records of the metadata log, and back. */
+/** Converts the changes of users, access rules and certificates to metadata records, and back. */
 import { decode, encode } from '../../protocol/codec.ts'
 import {
   AccessKeyMetadataKey,
   AccessKeyMetadataValue,
   AclMetadataKey,
   AclMetadataValue,
+  CertificateMetadataKey,
+  CertificateMetadataValue,
   DelegationTokenMetadataKey,
   DelegationTokenMetadataValue,
   MetadataRecordType,
@@ -30,6 +32,7 @@ export type AccessChange =
   | { type: 'acl'; acl: Acl; isRemoved: boolean }
   | { type: 'delegationToken'; tokenId: string; value: DelegationToken | null }
   | { type: 'accessKey'; accessKeyId: string; value: AccessKey | null }
+  | { type: 'certificate'; name: string; value: object | null }
   | { type: 'storeRole'; name: string; value: readonly StorePermission[] | null }
   | { type: 'storeUser'; name: string; value: readonly string[] | null }
   | { type: 'storeLogin'; isEnabled: boolean }
@@ -69,6 +72,13 @@ export function encodeAccessChange(change: AccessChange): KeyedBytes {
         key: tagged(MetadataRecordType.ACCESS_KEY, encode(AccessKeyMetadataKey, VERSION, change)),
         value: change.value && tagged(VERSION, encode(AccessKeyMetadataValue, VERSION, change.value)),
       }
+    case 'certificate': {
+      const json = change.value && Buffer.from(JSON.stringify(change.value))
+      return {
+        key: tagged(MetadataRecordType.CERTIFICATE, encode(CertificateMetadataKey, VERSION, change)),
+        value: json && tagged(VERSION, encode(CertificateMetadataValue, VERSION, { json })),
+      }
+    }
     case 'storeRole': {
       const { name, value: permissions } = change
       return {
@@ -115,6 +125,10 @@ export function decodeAccessChange(
     case MetadataRecordType.ACCESS_KEY: {
       const accessKey = value ? decode(AccessKeyMetadataValue, VERSION, value) : null
       return { type: 'accessKey', ...decode(AccessKeyMetadataKey, VERSION, key), value: accessKey }
+    }
+    case MetadataRecordType.CERTIFICATE: {
+      const state = value ? JSON.parse(String(decode(CertificateMetadataValue, VERSION, value).json)) : null
+      return { type: 'certificate', ...decode(CertificateMetadataKey, VERSION, key), value: state }
     }
     case MetadataRecordType.STORE_ROLE: {
       const permissions = value ? decode(StoreRoleMetadataValue, VERSION, value).permissions : null

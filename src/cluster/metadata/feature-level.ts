@@ -76,6 +76,8 @@ export const FeatureLevel = {
   OBJECTS: 18,
   /** Volumes and file systems, which are blob logs too. */
   EXPORTS: 19,
+  /** The metadata can have certificates, and a proof of the secret must be bound to its TLS session. */
+  CERTIFICATES: 20,
 } as const
 
 /** The text for the person who decides to raise the level, for each level. */
@@ -99,10 +101,11 @@ export const levelNotes: Readonly<Record<number, string>> = {
   17: 'tiered storage',
   18: "the object store with Amazon's S3 API",
   19: 'volumes over NBD, and file systems over NFS',
+  20: "certificates by ACME, and from the cluster's own authority",
 }
 
 /** The newest level that this build knows. A new cluster begins with it. */
-export const NEWEST_LEVEL = 19
+export const NEWEST_LEVEL = 20
 
 /** The levels that a build supports. */
 export interface LevelRange {

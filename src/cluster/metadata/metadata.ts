@@ -85,6 +85,9 @@ export class Metadata {
   readonly acls = new Acls()
   readonly tokens = new DelegationTokens()
   readonly accessKeys = new Map<string, AccessKey>()
+  /** The records of `broker/certificates`, by name. */
+  readonly certificates = new Map<string, object>()
+  readonly onCertificateChange = new Subscribers()
   readonly storeAccess = new StoreAccess()
   readonly tiers = new TierTable()
   readonly #registrations = new Map<number, BrokerImage>()
@@ -307,6 +310,11 @@ export class Metadata {
       case 'accessKey':
         if (change.value) this.accessKeys.set(change.accessKeyId, change.value)
         else this.accessKeys.delete(change.accessKeyId)
+        return
+      case 'certificate':
+        if (change.value) this.certificates.set(change.name, change.value)
+        else this.certificates.delete(change.name)
+        this.onCertificateChange.notify()
         return
       case 'storeRole':
         this.storeAccess.replayRole(change.name, change.value)

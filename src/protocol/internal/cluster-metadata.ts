@@ -41,6 +41,7 @@ export const MetadataRecordType = {
   TIER: 15,
   PURGE: 16,
   ACCESS_KEY: 17,
+  CERTIFICATE: 18,
 } as const
 
 export const TopicMetadataKey = message('TopicMetadataKey', {
@@ -276,6 +277,19 @@ export const AccessKeyMetadataValue = message('AccessKeyMetadataValue', {
   versions: [0, 0],
   flexibleSince: 0,
   fields: { user: string, createdAt: int64, seed: bytes.nullable() },
+})
+
+export const CertificateMetadataKey = message('CertificateMetadataKey', {
+  versions: [0, 0],
+  flexibleSince: 1,
+  fields: { name: string },
+})
+
+/** An authority, an account or an order with its certificate; see docs/formats/certificates.md. */
+export const CertificateMetadataValue = message('CertificateMetadataValue', {
+  versions: [0, 0],
+  flexibleSince: 0,
+  fields: { json: bytes },
 })
 
 export const StoreRoleMetadataKey = message('StoreRoleMetadataKey', {

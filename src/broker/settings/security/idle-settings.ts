@@ -4,20 +4,15 @@
  *
  * Kafka's own settings only get a warning, because many compose files for Apache Kafka have spare ones.
  */
-import type { SettingsReader, SettingsTable, TableEntry } from '../broker-settings.ts'
+import type { SettingsTable, TableEntry } from '../broker-settings.ts'
 import { findMeantSetting, namesFor } from '../listener-settings.ts'
 import type { ListenerConfig } from '../listeners.ts'
-import type { QuorumConfig } from '../quorum.ts'
+import { type NodeSources, usesSource } from './certificate-sources.ts'
 
 /** The settings of a node, as `Config` has them. */
-interface NodeSettings extends SettingsReader {
-  readonly given: ReadonlyMap<
-    string,
-    { readonly name: string; readonly text: string; readonly origin: string }
-  >
+interface NodeSettings extends NodeSources {
   readonly table: SettingsTable
   readonly listeners: readonly ListenerConfig[]
-  readonly quorum: QuorumConfig | null
 }
 
 const USE_SASL = 'give a listener the protocol SASL_PLAINTEXT or SASL_SSL'
@@ -58,8 +53,15 @@ export function idleSecurityWarnings(settings: NodeSettings): string[] {
     ),
     ...warn(
       !all.some(hasTls) && !hasPortWithTls(settings),
-      meant(/^ssl\.(keystore\.(location|key)|truststore\.(location|certificates)|client\.auth)$/),
+      meant(
+        /^ssl\.(keystore\.(location|key)|truststore\.(location|certificates)|client\.auth)$|^loggerhead\.certificate$/,
+      ),
       'no listener has TLS; give a listener the protocol SSL or SASL_SSL',
+    ),
+    ...warn(
+      !usesSource(settings, 'acme'),
+      name => name.startsWith('loggerhead.acme.'),
+      'no listener has loggerhead.certificate=acme',
     ),
     ...warn(
       ignoresClientAuth(settings),
@@ -73,7 +75,7 @@ export function idleSecurityWarnings(settings: NodeSettings): string[] {
     ),
     ...warn(
       true,
-      name => meant(/^(ssl|sasl)\./)(name) && isForUnknownListener(name, settings),
+      name => meant(/^(ssl|sasl)\.|^loggerhead\.certificate$/)(name) && isForUnknownListener(name, settings),
       'listeners has no such name',
     ),
   ]

@@ -1,0 +1,118 @@
+/** Decides where each listener gets its certificate, and finds the settings that a source lacks. */
+import type { EffectiveName, SettingsReader, ValueOf } from '../broker-settings.ts'
+import { namesFor, withoutListener } from '../listener-settings.ts'
+import { parseProtocolMap } from '../listeners.ts'
+import type { QuorumConfig } from '../quorum.ts'
+import { ACME_NAMES_MAX } from './certificate-settings.ts'
+
+export type CertificateSource = ValueOf<typeof SOURCE>
+
+/** The settings that decide the sources, as `Config` has them. */
+export interface NodeSources extends SettingsReader {
+  readonly given: ReadonlyMap<
+    string,
+    { readonly name: string; readonly text: string; readonly origin: string }
+  >
+  readonly quorum: QuorumConfig | null
+  valueFor<N extends EffectiveName>(listener: string, name: N): ValueOf<N>
+}
+
+const SOURCE = 'loggerhead.certificate'
+const PASSPHRASE = 'loggerhead.certificates.passphrase'
+
+/**
+ * Returns the source of a listener or a port. The links between brokers never use ACME, because anybody can
+ * get a certificate from a public authority. They use the cluster's authority, unless they have a key store.
+ */
+export function certificateSourceOf(settings: NodeSources, listener: string): CertificateSource {
+  const source = settings.valueFor(listener, SOURCE)
+  const { quorum, given } = settings
+  if (listener !== quorum?.listener.name || source === 'cluster' || given.has(namesFor(listener, SOURCE)[0]!))
+    return source
+  const isMapped = parseProtocolMap(settings.value('listener.security.protocol.map')).has(listener)
+  return quorum.secret === null || (isMapped && hasKeyStore(settings, listener)) ? 'file' : 'cluster'
+}
+
+export function hasKeyStore(settings: Pick<NodeSources, 'valueFor'>, listener: string): boolean {
+  const key = settings.valueFor(listener, 'ssl.keystore.key')
+  return (settings.valueFor(listener, 'ssl.keystore.location') ?? key) !== null
+}
+
+/**
+ * Returns whether a listener for clients may have this source. A node that is only a controller has no such
+ * listener, but must order for the others.
+ */
+export function usesSource(settings: NodeSources, source: CertificateSource): boolean {
+  const ofLinks = settings.quorum && namesFor(settings.quorum.listener.name, SOURCE)[0]
+  return choicesOf(settings).some(({ name, text }) => text === source && name !== ofLinks)
+}
+
+/** Returns whether the links or a listener need the cluster's authority. */
+export function usesAuthority(settings: NodeSources): boolean {
+  const links = settings.quorum?.listener
+  const isForLinks =
+    links?.protocol.endsWith('SSL') && certificateSourceOf(settings, links.name) === 'cluster'
+  return isForLinks === true || usesSource(settings, 'cluster')
+}
+
+/** Returns a message for each setting with which a source cannot work. The broker must not start. */
+export function certificateProblems(settings: NodeSources): string[] {
+  const { quorum } = settings
+  const needs = (source: CertificateSource, isMissing: unknown, text: string) => {
+    const choice = choicesOf(settings).find(one => one.text === source)
+    return choice && isMissing ? [`${choice.name}=${source} (${choice.origin}): ${text}`] : []
+  }
+  const links =
+    quorum?.listener.protocol.endsWith('SSL') && certificateSourceOf(settings, quorum.listener.name)
+  const ofLinks = quorum && settings.given.get(namesFor(quorum.listener.name, SOURCE)[0]!)
+  if (ofLinks?.text === 'acme')
+    return [
+      `${ofLinks.name}=acme (${ofLinks.origin}): anybody can get a certificate from a public authority, so it cannot protect the links between brokers: use cluster or file`,
+    ]
+  const value = settings.value.bind(settings)
+  const secret = value('loggerhead.cluster.secret')
+  const names = value('loggerhead.acme.names')
+  const usesDns = value('loggerhead.acme.challenge') === 'dns-01'
+  const acme = (isMissing: unknown, text: string) => needs('acme', isMissing, text)
+  return [
+    ...needs(
+      'cluster',
+      links === 'cluster' && !secret,
+      'the links need loggerhead.cluster.secret: set the same long random text on every node',
+    ),
+    ...needs(
+      'cluster',
+      links !== 'cluster' && !secret && !value(PASSPHRASE),
+      `the authority's key is stored encrypted: set ${PASSPHRASE} to a long random text`,
+    ),
+    ...acme(
+      !value(PASSPHRASE),
+      `private keys are stored encrypted: set ${PASSPHRASE} to the same long random text on every node`,
+    ),
+    ...acme(
+      !value('loggerhead.acme.terms.accepted'),
+      `read the terms of service of ${new URL(value('loggerhead.acme.directory')).host}, and set loggerhead.acme.terms.accepted=true`,
+    ),
+    ...acme(
+      usesDns && !value('loggerhead.acme.dns.command'),
+      'the challenge dns-01 needs loggerhead.acme.dns.command',
+    ),
+    ...acme(
+      !usesDns && names.some(name => name.startsWith('*')),
+      'a wildcard in loggerhead.acme.names needs loggerhead.acme.challenge=dns-01',
+    ),
+    ...acme(
+      names.length > ACME_NAMES_MAX,
+      `loggerhead.acme.names has more than ${ACME_NAMES_MAX} names: use a wildcard`,
+    ),
+    ...acme(
+      !value('loggerhead.acme.eab.key.id') !== !value('loggerhead.acme.eab.hmac.key'),
+      'set both loggerhead.acme.eab.key.id and loggerhead.acme.eab.hmac.key, or neither',
+    ),
+  ]
+}
+
+/** Returns `loggerhead.certificate` as it is given for all listeners, and for single ones. */
+function choicesOf({ given }: NodeSources) {
+  return [...given.values()].filter(({ name }) => (withoutListener(name) ?? name) === SOURCE)
+}
