@@ -312,7 +312,7 @@ describe('the world outside is handed in:', () => {
         /^src\/security\/hashes\.ts$/,
         // Reading a key store is deterministic as well.
         /^src\/security\/key-store\//,
-        // These take their keys, salts and nonces from `Random`. Only the signatures of ECDSA differ each time.
+        // These take their keys, salts and nonces from `Random`. Only signatures differ each time.
         /^src\/base\/certificates\/authority\.ts$/,
         /^src\/security\/(?:acme\/|sealed-key\.ts$)/,
         // The checksum of a snapshot is deterministic too.
