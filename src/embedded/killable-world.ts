@@ -9,6 +9,7 @@
  *
  * This file is long because it wraps every interface of the world.
  */
+import type { DnsRecords } from '../base/certificates/dns-records.ts'
 import type { Clock, Timer } from '../base/clock.ts'
 import type { DirectoryLock, Disk, DiskSpace, File, LockOptions, OpenOptions } from '../base/disk.ts'
 import type { ReadDocument } from '../base/documents.ts'
@@ -122,6 +123,7 @@ export class KillableWorld implements World {
   readonly host: HostProcess
   readonly openThread: World['openThread']
   readonly openBucket: World['openBucket']
+  readonly openDns: World['openDns']
   readonly readAsset: World['readAsset']
   readonly #life = new Life()
 
@@ -145,6 +147,9 @@ export class KillableWorld implements World {
     this.readAsset = readAsset
     this.openThread = openThread && (() => threadOf(this.#life, openThread()))
     this.openBucket = openBucket && ((...args) => storeOf(this.#life, openBucket(...args)))
+    const { openDns } = world
+    this.openDns =
+      openDns && ((...args) => this.#life.wait(async () => dnsOf(this.#life, await openDns(...args))))
   }
 
   get isKilled(): boolean {
@@ -303,6 +308,19 @@ function storeOf(life: Life, store: ObjectStore): ObjectStore {
     close() {
       forget()
       store.close()
+    },
+  }
+}
+
+function dnsOf(life: Life, dns: DnsRecords): DnsRecords {
+  const forget = life.hold(() => dns.close())
+  return {
+    present: record => life.wait(() => dns.present(record)),
+    whenVisible: record => life.wait(() => dns.whenVisible(record)),
+    cleanUp: record => life.wait(() => dns.cleanUp(record)),
+    close() {
+      forget()
+      dns.close()
     },
   }
 }

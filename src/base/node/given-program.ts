@@ -1,5 +1,6 @@
 /** Runs a program that the user has named, as a shell would. */
 import { spawn as spawnExecutable } from 'node:child_process'
+import { addAbortListener } from 'node:events'
 import { createRequire } from 'node:module'
 import { constants } from 'node:os'
 
@@ -41,6 +42,48 @@ export function runGivenProgram(
       else if (code === null) reject(new ProgramError(`signal: ${signal}`))
       else reject(new ProgramError(`exit status ${code}`, code))
     })
+  })
+}
+
+const STDERR_CHARACTERS_MAX = 500
+
+/**
+ * Resolves when the program has ended with success. It has no input, and `env` is its whole environment. Of
+ * its output, only the end of standard error is kept, for the error. `signal` kills it with its children.
+ */
+export async function runQuietly(
+  [name, ...args]: readonly string[],
+  env: NodeJS.ProcessEnv,
+  signal: AbortSignal,
+): Promise<void> {
+  signal.throwIfAborted()
+  const detached = process.platform !== 'win32'
+  const child = spawn(name!, args, { env, stdio: ['ignore', 'ignore', 'pipe'], detached, windowsHide: true })
+  let stderr = ''
+  child.stderr?.setEncoding('utf8').on('data', text => {
+    stderr = (stderr + text).slice(-STDERR_CHARACTERS_MAX)
+  })
+  const { promise, resolve, reject } = Promise.withResolvers<void>()
+  const fail = (reason: string) =>
+    reject(new ProgramError(stderr.trim() ? `${reason} (${stderr.trim().replace(/\s+/g, ' ')})` : reason))
+  const kill = () => {
+    try {
+      process.kill(detached ? -child.pid! : child.pid!, 'SIGKILL')
+    } catch {
+      // The program has not started, or has ended with all its children.
+    }
+  }
+  const listening = addAbortListener(signal, () => {
+    kill()
+    fail(signal.reason.message)
+  })
+  child.once('error', error => fail(error.message))
+  // A child that outlives the program keeps the pipe open, and would delay the event `close`.
+  child.once('exit', code => (code === 0 ? resolve() : kill()))
+  child.once('close', (code, killer) => fail(killer ? `signal ${killer}` : `exit status ${code}`))
+  return promise.finally(() => {
+    listening[Symbol.dispose]()
+    child.stderr?.destroy()
   })
 }
 

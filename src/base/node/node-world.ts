@@ -22,5 +22,6 @@ export function nodeWorld(): World {
     host: new NodeHostProcess(),
     openThread: () => new NodeThread(),
     openBucket,
+    openDns: async (options, clock) => new (await import('./dns/node-dns.ts')).NodeDns(options, clock),
   }
 }

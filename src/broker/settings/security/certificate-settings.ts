@@ -27,6 +27,10 @@ export const certificateSettings = {
     doc: 'Program that changes the zone for dns-01. It runs without a shell, as COMMAND present|cleanup NAME VALUE.',
   }),
   'loggerhead.acme.dns.servers': list('', {
+    pattern: {
+      test: /^(?:[\w.-]+|\[[\da-fA-F:.]+\])(?::[1-9]\d{0,4})?$/,
+      allowed: 'HOST or HOST:PORT, with an IPv6 address in brackets',
+    },
     doc: 'Name servers that must have a record before the authority looks, as HOST or HOST:PORT. Empty: those of the zone.',
   }),
   'loggerhead.acme.eab.hmac.key': password({
