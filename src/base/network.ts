@@ -23,6 +23,11 @@ export interface Connection {
   /** The subject of the other side's certificate, as in `CN=alice,O=Example`, if it has shown one. */
   readonly certificateSubject?: string | undefined
   /**
+   * Returns a value that only the two ends of this open session of TLS know (RFC 9266). A relay has two
+   * sessions, and so two values. Undefined without TLS.
+   */
+  channelBinding?(): Buffer | undefined
+  /**
    * Queues bytes for sending. Do not change the bytes until `onSent` is called. `onSent` is also called if
    * the connection closes before the bytes are sent.
    */
@@ -40,7 +45,7 @@ export interface Connection {
   keepAlive?(idleMs: number): void
   /**
    * Begins the handshake of TLS on an accepted connection without pending bytes. Returns the connection that
-   * takes the place of this one. It has the same events, and is not paused. A network in memory has no TLS.
+   * takes the place of this one. It has the same events, and is not paused. A network in memory lacks this.
    */
   startTls?(tls: TlsServer): Connection
   /** Closes the connection after all queued bytes have been sent. */

@@ -36,6 +36,8 @@ export class MemoryConnection implements Connection {
   readonly descriptor = undefined
   pendingBytes = 0
   sendProgress = 0
+  /** The pretended session of TLS, with the certificate that the server has shown. */
+  session: { readonly binding: Buffer; readonly certificate: string } | undefined
   events: ConnectionEvents = { data() {}, drain() {}, close() {} }
 
   readonly #host: ConnectionHost
@@ -92,6 +94,10 @@ export class MemoryConnection implements Connection {
     }
     this.pendingBytes += bytes.length
     this.#transmit()
+  }
+
+  channelBinding(): Buffer | undefined {
+    return this.session?.binding
   }
 
   pause(): void {

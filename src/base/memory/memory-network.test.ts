@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { describeNetwork } from '../network.contract.ts'
 import type { Address, Connection, ConnectionEvents, Network } from '../network.ts'
 import { NodeClock } from '../node/node-clock.ts'
+import type { MemoryConnection } from './memory-connection.ts'
 import { MemoryNetwork, type MemoryNetworkOptions } from './memory-network.ts'
 
 const clock = new NodeClock({ keepsAlive: true })
@@ -136,4 +137,28 @@ test('a delay changes the order between connections, but never within one', asyn
   send(other, 'overtakes')
   await until(() => atServer.length === 3)
   expect(atServer).toEqual(['overtakes', 'first', 'second'])
+})
+
+test('pretended TLS needs a certificate and both sides, and each session has its own binding', async () => {
+  const network = new MemoryNetwork({ clock })
+  let certificate: string | undefined
+  const context = () => ({ certificate, versions: { oldest: 'TLSv1.3', newest: 'TLSv1.3' } }) as const
+  const served: Connection[] = []
+  const accept = (connection: Connection) => {
+    served.push(connection)
+    return noting([])()
+  }
+  const tls = { context, clientCertificates: 'none', handshakeMs: 1 } as const
+  await network.host('server').listen(serverAddress, accept, undefined, tls)
+  await network.host('plain').listen(serverAddress, accept)
+  const dial = (host: string) =>
+    network.host('client').connect({ host, port: 1 }, noting([]), undefined, { context, checksName: true })
+  await expect(dial('server')).rejects.toThrow('no certificate')
+  certificate = 'first'
+  await expect(dial('plain')).rejects.toMatchObject({ problem: 'no-tls' })
+  await expect(network.host('client').connect(serverAddress, noting([]))).rejects.toThrow('ECONNRESET')
+  const ends = [await dial('server'), await dial('server')] as MemoryConnection[]
+  expect(ends[0]!.session?.certificate).toBe('first')
+  expect(ends.map(end => end.channelBinding())).toEqual(served.map(end => end.channelBinding!()))
+  expect(ends[0]!.channelBinding()).not.toEqual(ends[1]!.channelBinding())
 })

@@ -8,10 +8,12 @@
  *   notices nothing, as if its process were stopped.
  * - A cut holds back bytes, new connections and the news that a connection has closed. It does not hold back
  *   acknowledgements: if only one direction is cut, a host can go on sending in the other one.
+ * - TLS is pretended: nothing is encrypted, and no certificate is checked. So a server that asks for
+ *   certificates of clients cannot listen. `MemoryConnection.session` tells what a server has shown.
  */
 import type { Clock } from '../clock.ts'
 import type { Address, Connection, ConnectionEvents, Listener, Network } from '../network.ts'
-import type { TlsServer } from '../tls.ts'
+import { type TlsClient, TlsError, type TlsServer } from '../tls.ts'
 import type { Bottleneck } from './bottleneck.ts'
 import { type ConnectionHost, MemoryConnection } from './memory-connection.ts'
 import { Line, Route } from './memory-route.ts'
@@ -120,13 +122,15 @@ interface Surroundings {
 }
 
 type Accept = (connection: Connection) => ConnectionEvents
+type Listening = { address: Address; accept: Accept; tls: TlsServer | undefined }
 
 class MemoryHost implements Network, ConnectionHost {
   clock: Clock
   readonly connections = new Set<MemoryConnection>()
   readonly #name: string
   readonly #surroundings: Surroundings
-  readonly #listeners = new Set<{ address: Address; accept: Accept }>()
+  readonly #listeners = new Set<Listening>()
+  #sessions = 0
   #lastPort = FREE_PORT_MIN - 1
 
   constructor(name: string, clock: Clock, surroundings: Surroundings) {
@@ -141,12 +145,13 @@ class MemoryHost implements Network, ConnectionHost {
     _failed?: (error: Error) => void,
     tls?: TlsServer,
   ): Promise<Listener> {
-    if (tls) throw new Error('a network in memory has no TLS')
+    if (tls && tls.clientCertificates !== 'none')
+      throw new Error('a network in memory checks no certificates')
     const address = { host, port: port || this.#freePort() }
     for (const { address: used } of this.#listeners) {
       if (used.port === port && used.host === host) throw networkError('EADDRINUSE', 'listen', address)
     }
-    const listener = { address, accept }
+    const listener = { address, accept, tls }
     this.#listeners.add(listener)
     return { address, close: async () => void this.#listeners.delete(listener) }
   }
@@ -159,6 +164,7 @@ class MemoryHost implements Network, ConnectionHost {
     wanted: Address & { readonly ip?: string },
     begin: Accept,
     signal?: AbortSignal,
+    tls?: TlsClient,
   ): Promise<Connection> {
     const address = { host: wanted.ip ?? this.#surroundings.lookUp(wanted.host)[0]!, port: wanted.port }
     return new Promise((resolve, reject) => {
@@ -169,19 +175,22 @@ class MemoryHost implements Network, ConnectionHost {
         client.destroy()
       }
       signal?.addEventListener('abort', abort)
+      let refusal: Error | undefined
       client.events.close = () => {
         signal?.removeEventListener('abort', abort)
-        reject(networkError('ECONNREFUSED', 'connect', address))
+        reject(refusal ?? networkError('ECONNREFUSED', 'connect', address))
       }
       client.tell(() => {
-        const accept = target.#findListener(address.port)
-        if (!accept) return server.destroy()
+        const listener = target.#findListener(address.port)
+        refusal = listener && target.#shakeHands(listener.tls, tls, client, server)
+        if (!listener || refusal) return server.destroy()
         server.tell(() => {
           signal?.removeEventListener('abort', abort)
           client.events = begin(client)
           resolve(client)
         })
-        server.events = accept(server)
+        server.events = listener.accept(server)
+        if (tls) server.events.secured?.()
       })
     })
   }
@@ -189,6 +198,23 @@ class MemoryHost implements Network, ConnectionHost {
   fail(): void {
     this.#listeners.clear()
     for (const connection of this.connections) connection.fail()
+  }
+
+  /** Begins a session if both sides want one. Returns the client's error if they cannot talk. */
+  #shakeHands(own: TlsServer | undefined, other: TlsClient | undefined, ...ends: MemoryConnection[]) {
+    if (!other && (!own || own.acceptsPlain)) return undefined
+    if (!own) return new TlsError('no-tls', 'it does not speak TLS')
+    const { certificate } = own.context()
+    if (!other || !certificate) {
+      const reason = other ? 'the server has no certificate' : 'the client does not speak TLS'
+      own.failed?.(ends[0]!.local.host, reason)
+      return other
+        ? new TlsError('nothing-in-common', reason)
+        : networkError('ECONNRESET', 'read', ends[0]!.remote)
+    }
+    const session = { binding: Buffer.from(`${this.#name} ${++this.#sessions}`), certificate }
+    for (const end of ends) end.session = session
+    return undefined
   }
 
   #joinedEnds(address: Address): [client: MemoryConnection, server: MemoryConnection, target: MemoryHost] {
@@ -202,8 +228,8 @@ class MemoryHost implements Network, ConnectionHost {
     return [client, server, target]
   }
 
-  #findListener(port: number): Accept | undefined {
-    for (const { address, accept } of this.#listeners) if (address.port === port) return accept
+  #findListener(port: number): Listening | undefined {
+    for (const listener of this.#listeners) if (listener.address.port === port) return listener
     return undefined
   }
 

@@ -198,6 +198,25 @@ test.each(['without', 'with'])(
   },
 )
 
+test('a port with TLS answers the challenge of ACME, and still offers HTTP/2', async () => {
+  const { port } = await serve({}, {}, { ...TLS, answerChallenge: () => context })
+  for (const protocol of ['acme-tls/1', 'h2', 'http/1.1']) {
+    const socket = connectTls({
+      port,
+      host: '127.0.0.1',
+      servername: 'a.test',
+      ALPNProtocols: [protocol],
+      rejectUnauthorized: false,
+    })
+    sockets.push(socket.on('error', () => {}))
+    await new Promise(resolve => socket.once('secureConnect', resolve))
+    expect(socket.alpnProtocol).toBe(protocol)
+    if (protocol === 'h2') continue
+    socket.write('GET /a HTTP/1.1\r\nhost: a\r\nconnection: close\r\n\r\n')
+    expect((await text(socket).catch(String)).includes('GET /a')).toBe(protocol === 'http/1.1')
+  }
+})
+
 test('the protocol is found when the first bytes come one by one', async () => {
   const { open } = await serve()
   const socket = open()

@@ -20,7 +20,7 @@ import { isOfNode, readInto } from './read-into.ts'
 import { afterTick, areTicksFaked } from './time/real-time.ts'
 import { TlsAcceptor } from './tls-acceptor.ts'
 import { dialWithTls, tlsErrorOf } from './tls-client.ts'
-import { adoptSecured, serveWithTls } from './tls-connection.ts'
+import { adoptSecured, channelBindingOf, serveWithTls } from './tls-connection.ts'
 
 const BACKLOG = 1_024
 const KEEP_ALIVE_MS = 60_000
@@ -154,7 +154,8 @@ export class NodeNetwork implements Network {
     const onClose = () => events!.close()
     const connection: Connection = new NodeConnection(socket)
     connection.startTls = tls => {
-      if (!acceptors.has(tls)) acceptors.set(tls, new TlsAcceptor(tls))
+      // No authority begins without TLS, so no challenge is answered here.
+      if (!acceptors.has(tls)) acceptors.set(tls, new TlsAcceptor(tls, [], null))
       socket.off('drain', events!.drain).off('close', onClose)
       return serveWithTls(socket, acceptors.get(tls)!, () => events!)
     }
@@ -237,6 +238,10 @@ class NodeConnection implements Connection {
 
   resume(): void {
     this.#socket.resume()
+  }
+
+  channelBinding(): Buffer | undefined {
+    return 'encrypted' in this.#socket ? channelBindingOf(this.#socket as TLSSocket) : undefined
   }
 
   keepAlive(idleMs: number): void {

@@ -2,6 +2,10 @@
  * Makes accepted connections secure. Clients that do not finish their handshake in time are disconnected, and
  * so are clients whose certificate is missing or not trusted.
  *
+ * The challenge TLS-ALPN-01 gets a socket and a context of its own, so its session is worthless to other
+ * connections. Node's `ALPNCallback` cannot do that. In TLS 1.2, it also comes after the choice of the
+ * cipher, and it refuses clients whose protocols it ignores.
+ *
  * The module `node:tls` is loaded with the first listener that needs it.
  */
 import type { Socket } from 'node:net'
@@ -9,10 +13,14 @@ import type * as Tls from 'node:tls'
 import type { TlsContext, TlsServer } from '../tls.ts'
 import { plainHost } from './node-address.ts'
 import { nodeClock } from './node-clock.ts'
+import { onClientHello } from './plain-or-tls.ts'
 import { prepareAlert } from './tls-alert.ts'
 
 /** Without this text, OpenSSL refuses clients that show a certificate and resume a session. */
 const SESSIONS = 'loggerhead'
+const ACME_PROTOCOL = 'acme-tls/1'
+/** The extension ALPN with only that protocol, as an authority must send it (RFC 8737 §3). */
+const ACME_EXTENSION = `\x00\x10\x00\x0d\x00\x0b\x0a${ACME_PROTOCOL}`
 
 /** A socket with the parts that Node's types leave out. */
 type ServerSocket = Tls.TLSSocket & {
@@ -22,10 +30,15 @@ type ServerSocket = Tls.TLSSocket & {
   _releaseControl(): void
 }
 
+type Answer = NonNullable<TlsServer['answerChallenge']>
+type Watch = { fail(reason: string): void; succeed(): void }
+type OnSecure = (socket: Tls.TLSSocket) => void
+
 export class TlsAcceptor {
   readonly #tls: TlsServer
   readonly #protocols: readonly string[]
-  readonly #shaking = new Set<Tls.TLSSocket>()
+  readonly #shaking = new Set<Socket>()
+  readonly #answer: Answer | null
   #context: TlsContext
   #secureContext: Tls.SecureContext
 
@@ -33,7 +46,8 @@ export class TlsAcceptor {
    * Throws if the certificates cannot be used. `protocols` has the names of the protocols that the server
    * speaks, with the best one first (ALPN). Without any, clients are not asked for one.
    */
-  constructor(server: TlsServer, protocols: readonly string[] = []) {
+  constructor(server: TlsServer, protocols: readonly string[] = [], answer = server.answerChallenge ?? null) {
+    this.#answer = answer
     this.#tls = server
     this.#protocols = protocols
     this.#context = server.context()
@@ -44,8 +58,24 @@ export class TlsAcceptor {
    * Begins the handshake with a client. Calls `onSecure` if it succeeds. Otherwise, the accepted socket
    * closes.
    */
-  begin(accepted: Socket, onSecure: (socket: Tls.TLSSocket) => void): void {
-    const { clientCertificates, handshakeMs } = this.#tls
+  begin(accepted: Socket, onSecure: OnSecure): void {
+    const answer = this.#answer
+    const host = plainHost(accepted.remoteAddress ?? '')
+    const endsAt = nodeClock.mono() + this.#tls.handshakeMs
+    const watch = (socket: Socket) => this.#watch(socket, host, endsAt - nodeClock.mono())
+    if (!answer) return void this.#shakeHands(accepted, watch, onSecure)
+    const waiting = watch(accepted)
+    onClientHello(accepted, hello => {
+      waiting.succeed()
+      if (!hello.includes(ACME_EXTENSION)) return this.#shakeHands(accepted, watch, onSecure)
+      const socket = challengeSocket(accepted, answer)
+      const { succeed } = watch(socket)
+      socket.once('secure', succeed).once('secure', () => socket.destroySoon())
+    })
+  }
+
+  #shakeHands(accepted: Socket, watch: (socket: Socket) => Watch, onSecure: OnSecure): void {
+    const { clientCertificates } = this.#tls
     const socket = new (tls().TLSSocket)(accepted, {
       isServer: true,
       secureContext: this.#currentContext(),
@@ -54,14 +84,29 @@ export class TlsAcceptor {
       ...(this.#protocols.length > 0 && { ALPNProtocols: [...this.#protocols] }),
     }) as ServerSocket
     const alertFor = clientCertificates === 'none' ? undefined : prepareAlert(socket)
+    const { fail, succeed } = watch(socket)
+    socket.once('secure', () => {
+      const problem = this.#findCertificateProblem(socket)
+      if (problem) {
+        const alert = this.#shaking.has(socket) && alertFor?.(problem.code)
+        if (alert) accepted.write(alert)
+        return fail(problem.reason)
+      }
+      succeed()
+      socket._releaseControl()
+      onSecure(socket)
+    })
+  }
+
+  /** Reports a failure if a socket closes or runs out of time before `succeed` is called. */
+  #watch(socket: Socket, host: string, leftMs: number): Watch {
     this.#shaking.add(socket)
-    const host = plainHost(accepted.remoteAddress ?? '')
     const fail = (reason: string) => {
       if (!this.#shaking.delete(socket)) return
       this.#tls.failed?.(host, reason)
       socket.destroy()
     }
-    const timer = nodeClock.after(handshakeMs, () => fail('the handshake took too long'))
+    const timer = nodeClock.after(Math.max(0, leftMs), () => fail('the handshake took too long'))
     socket.on('error', error => {
       fail(reasonOf(error))
       socket.destroy() // Node leaves it open if the error comes after the handshake
@@ -70,18 +115,11 @@ export class TlsAcceptor {
       timer.cancel()
       fail('the client has closed the connection during the handshake')
     })
-    socket.once('secure', () => {
-      const problem = this.#findCertificateProblem(socket)
-      if (problem) {
-        const alert = this.#shaking.has(socket) && alertFor?.(problem.code)
-        if (alert) accepted.write(alert)
-        return fail(problem.reason)
-      }
+    const succeed = () => {
       timer.cancel()
       this.#shaking.delete(socket)
-      socket._releaseControl()
-      onSecure(socket)
-    })
+    }
+    return { fail, succeed }
   }
 
   /** Disconnects all clients whose handshake has not ended. */
@@ -116,6 +154,25 @@ export class TlsAcceptor {
     if (!error) return undefined
     return { code: error.code ?? '', reason: `the client's certificate is not accepted: ${error.message}` }
   }
+}
+
+/** Returns a socket that shows the answer for the name that the client asks for, and nothing else. */
+function challengeSocket(accepted: Socket, answer: Answer): Tls.TLSSocket {
+  const versions = { oldest: 'TLSv1.2', newest: 'TLSv1.3' } as const
+  return new (tls().TLSSocket)(accepted, {
+    isServer: true,
+    secureContext: secureContextOf({ versions }),
+    ALPNProtocols: [ACME_PROTOCOL],
+    SNICallback(name, use) {
+      try {
+        const found = answer(name)
+        if (!found) throw new Error('the client asks for a challenge of ACME that is not open')
+        use(null, secureContextOf({ ...found, versions }))
+      } catch (error) {
+        use(error as Error)
+      }
+    },
+  })
 }
 
 /**

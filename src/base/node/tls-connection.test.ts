@@ -1,12 +1,14 @@
+import { X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
 import { connect as dialPlain } from 'node:net'
+import { Duplex, Writable } from 'node:stream'
 import { type ConnectionOptions, connect, type TLSSocket } from 'node:tls'
 import { afterEach, expect, test } from 'vitest'
 import { certificateText } from '../../../test/support/certificates.ts'
 import { CASE_STEP } from '../../../test/support/effort.ts'
 import { describeNetwork } from '../network.contract.ts'
 import type { Connection, Listener, Network } from '../network.ts'
-import type { TlsContext, TlsServer } from '../tls.ts'
+import type { KeyAndCertificate, TlsContext, TlsServer } from '../tls.ts'
 import { NodeNetwork } from './node-network.ts'
 
 const versions = { oldest: 'TLSv1.2', newest: 'TLSv1.3' } as const
@@ -231,4 +233,69 @@ test('a client gets no second handshake on a connection', async () => {
     socket.once('error', resolve).renegotiate({}, resolve)
   })
   expect(String(error)).toMatch(/no renegotiation/i)
+})
+
+const answerChallenge = (name: string) =>
+  name === 'example.test' ? (contextOf('stranger') as KeyAndCertificate) : undefined
+const challenge = { servername: 'example.test', ALPNProtocols: ['acme-tls/1'], rejectUnauthorized: false }
+
+test.each([
+  ['TLSv1.2', contextOf('server')],
+  ['TLSv1.3', contextOf('server')],
+  ['TLSv1.2', { versions, authorities }],
+  ['TLSv1.3', { versions, authorities }],
+] as const)('a challenge with %s gets its answer, and never a way in (%#)', async (maxVersion, context) => {
+  const options = { context: () => context, clientCertificates: 'required', answerChallenge } as const
+  const { port, reasons, closes } = await serve(options)
+  const socket = dial(port, { ...challenge, maxVersion })
+  let [session, heard] = [undefined as Buffer | undefined, '']
+  socket.on('session', bytes => (session = bytes)).on('data', bytes => (heard += bytes))
+  await once(socket, 'secureConnect')
+  expect(socket.alpnProtocol).toBe('acme-tls/1')
+  expect(socket.getPeerX509Certificate()!.raw).toEqual(
+    new X509Certificate(certificateText('stranger.pem')).raw,
+  )
+  socket.write('hello')
+  await until(() => closes() === 1 && socket.closed)
+  expect({ heard, reasons }).toEqual({ heard: '', reasons: [] })
+  expect(session).toBeDefined()
+  expect(await ask(port, { session, maxVersion, rejectUnauthorized: false })).toBeUndefined()
+})
+
+test('a listener that answers challenges treats all other clients as usual', async () => {
+  const { port, reasons } = await serve({ answerChallenge })
+  for (const ALPNProtocols of [undefined, ['kafka'], ['h2', 'acme-tls/1']])
+    expect(await ask(port, { ALPNProtocols })).toBe('hello')
+  expect(await ask(port, { ...challenge, servername: 'other.test' })).toBeUndefined()
+  await until(() => reasons.length === 1)
+  for (const bytes of ['GET / HTTP/1.1\r\n\r\n', '\x16\x03\x01\x01\x00']) {
+    const before = reasons.length
+    sockets.push(
+      dialPlain(port, '127.0.0.1')
+        .on('error', () => {})
+        .end(bytes),
+    )
+    await until(() => reasons.length > before)
+  }
+  expect(reasons).toEqual([
+    'the client asks for a challenge of ACME that is not open',
+    'the client speaks HTTP without TLS',
+    'the client has closed the connection during the handshake',
+  ])
+})
+
+test('a greeting of a challenge may arrive in pieces, but half of one runs out of time', async () => {
+  const { port, reasons } = await serve({ answerChallenge, handshakeMs: 300 })
+  const [slow, stuck] = [dialPlain({ port, host: '127.0.0.1', noDelay: true }), dialPlain(port, '127.0.0.1')]
+  sockets.push(slow, stuck)
+  stuck.write('\x16\x03\x01\x01\x00')
+  const writable = new Writable({
+    write: (bytes, _, done) =>
+      slow.write(bytes.subarray(0, 9), () => setTimeout(() => slow.write(bytes.subarray(9), done), 5)),
+  })
+  const socket = dial(port, { ...challenge, socket: Duplex.from({ readable: slow, writable } as never) })
+  await once(socket, 'secureConnect')
+  expect(socket.alpnProtocol).toBe('acme-tls/1')
+  await until(() => reasons.length > 0)
+  expect(reasons).toEqual(['the handshake took too long'])
 })

@@ -62,6 +62,11 @@ export function adoptSecured(socket: TLSSocket, accept: (connection: Connection)
   connection.secured(socket, events)
 }
 
+/** Returns the value `tls-exporter` of a session (RFC 9266 §2). */
+export function channelBindingOf(socket: TLSSocket): Buffer {
+  return socket.exportKeyingMaterial(32, 'EXPORTER-Channel-Binding', Buffer.alloc(0))
+}
+
 class TlsConnection implements Connection {
   readonly local: Address
   readonly remote: Address
@@ -97,6 +102,10 @@ class TlsConnection implements Connection {
 
   get sendProgress(): number {
     return this.#accepted.bytesWritten - (this.#accepted._handle?.writeQueueSize ?? 0)
+  }
+
+  channelBinding(): Buffer | undefined {
+    return this.#socket && channelBindingOf(this.#socket)
   }
 
   /** Begins the handshake, unless the connection is paused or was refused. */
