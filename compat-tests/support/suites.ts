@@ -38,6 +38,7 @@ export const isOfImage = oneOf('docker/**')
 
 /** Suites that run only with --long. */
 export const isLong = oneOf(
+  'certificates/{challenges,crashes,orders,renewals}.test.ts',
   'cluster/{securing,upgrade,upgrade-from-commit}.test.ts',
   'etcd/{h2spec,kube-apiserver,kubernetes,regions}.test.ts',
   'exports/guest.test.ts',
@@ -53,6 +54,7 @@ export const isLong = oneOf(
 
 /** Suites that talk to one broker, which would have to lead everything. They do not run with --cluster. */
 export const needsOneBroker = oneOf(
+  'certificates/**',
   'cli/**',
   'exchange/**',
   'exports/**',
