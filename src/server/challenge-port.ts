@@ -9,15 +9,23 @@ import { bindEndpoints, type OpenPort, type PortContext, type PortTexts } from '
 const PATH = '/.well-known/acme-challenge/'
 const LIMITS: Http1Limits = { connectionsMax: 50, requestMs: 10_000 }
 
-/** Returns undefined if the challenge needs no port of its own. Throws like `openPort`. */
-export async function openChallengePort(context: PortContext): Promise<OpenPort | undefined> {
+/**
+ * Returns undefined if the challenge needs no port of its own. Throws like `openPort`. `others` has the
+ * addresses of the broker's other ports, by name.
+ */
+export async function openChallengePort(
+  context: PortContext,
+  others: Readonly<Record<string, OpenPort['addresses']>>,
+): Promise<OpenPort | undefined> {
   const { config, certificates, limiter, http } = context
   const challenge = config.value('loggerhead.acme.challenge')
   const isPlain = challenge === 'http-01'
   const setting = isPlain ? 'loggerhead.acme.http.port' : 'loggerhead.acme.tls.port'
   const port = config.value(setting)
   if (challenge === 'dns-01' || port < 0) return undefined
-  if (!isPlain && port > 0 && config.listeners.some(listener => listener.port === port)) return undefined
+  const answering = Object.keys(others).filter(name => certificates.byPort.get(name)?.answerChallenge)
+  const shared = [...config.listeners, ...answering.flatMap(name => others[name]!)]
+  if (!isPlain && port > 0 && shared.some(one => one.port === port)) return undefined
   const texts: PortTexts = {
     tlsSetting: setting,
     notServed: `the challenge ${challenge} is not answered here`,

@@ -89,8 +89,9 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
       healthPort = await openHealthPort(context, metrics, () => phase.context)
       const listeners = []
       for (const service of services) listeners.push(...(await service.listen(context)))
+      const others = { ...addressesOf(services), http: healthPort?.addresses ?? [] }
       if (usesSource(start.config, 'acme'))
-        challengePort = await (await import('./challenge-port.ts')).openChallengePort(context)
+        challengePort = await (await import('./challenge-port.ts')).openChallengePort(context, others)
       return listeners
     },
     onJoining: reason => phase.join(reason),
@@ -110,9 +111,7 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
     return {
       broker,
       http: healthPort?.addresses ?? [],
-      ports: Object.fromEntries(
-        services.flatMap(({ port, addresses }) => (port ? [[port.name, addresses]] : [])),
-      ),
+      ports: addressesOf(services),
       monitor: metrics,
       ...accessTo(services),
       async close() {
@@ -126,6 +125,10 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
     await Promise.all([closeServices(), healthPort?.close()])
     throw error
   }
+}
+
+function addressesOf(services: readonly HostedService[]): ServedBroker['ports'] {
+  return Object.fromEntries(services.flatMap(({ port, addresses }) => (port ? [[port.name, addresses]] : [])))
 }
 
 function accessTo(services: HostedService[]): Pick<ServedBroker, 'service' | 'blobLogs' | 'resetServices'> {

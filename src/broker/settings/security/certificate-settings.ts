@@ -60,7 +60,7 @@ export const certificateSettings = {
   }),
   'loggerhead.acme.tls.port': int(443, {
     ...port,
-    doc: 'Port that answers tls-alpn-01 and nothing else, unless a listener has it. The authority asks port 443. −1: none.',
+    doc: 'Port that answers tls-alpn-01 and nothing else, unless another TLS port has it. The authority asks port 443. −1: none.',
   }),
   'loggerhead.certificate': string('file', {
     oneOf: ['file', 'acme', 'cluster'],
