@@ -24,7 +24,7 @@ export interface Connection {
   readonly certificateSubject?: string | undefined
   /**
    * Returns a value that only the two ends of this open session of TLS know (RFC 9266). A relay has two
-   * sessions, and so two values. Undefined without TLS.
+   * sessions, and so two values. Undefined without TLS, and empty if the runtime cannot tell it.
    */
   channelBinding?(): Buffer | undefined
   /**

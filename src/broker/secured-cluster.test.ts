@@ -1,6 +1,6 @@
 /**
  * Starts three nodes from variables in the shapes that compose files for other images have. The nodes use the
- * real network, because a network in memory has no TLS. Each has a disk in memory with its secrets.
+ * real network, because TLS in memory is pretended. Each has a disk in memory with its secrets.
  *
  * @module-tag system
  */
@@ -48,7 +48,8 @@ class Node {
     }
   }
 
-  async restart(): Promise<void> {
+  async restart(changes: NodeJS.ProcessEnv = {}): Promise<void> {
+    Object.assign(this.#env, changes)
     await this.broker?.close()
     const world = { ...nodeWorld(), disk: this.#disk }
     const after = world.clock.after.bind(world.clock)
@@ -199,3 +200,39 @@ test('a node stays reachable after a bad renewal, and the authority changes in t
     for (const node of nodes.slice(1)) await node.renew(files, 'certificates-changed')
   }
 })
+
+test.each(['PLAINTEXT', 'SSL'])(
+  'links change from %s to the source cluster, one node at a time',
+  async protocol => {
+    const own = newCertificate([])
+    const { nodes } = await start(
+      {
+        KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: `CLIENT:PLAINTEXT,CONTROLLER:${protocol}`,
+        LOGGERHEAD_CLUSTER_SECRET: 'turtle',
+        ...(protocol === 'SSL' && {
+          KAFKA_SSL_KEYSTORE_LOCATION: '/tls/own',
+          KAFKA_SSL_TRUSTSTORE_LOCATION: '/tls/trust',
+        }),
+      },
+      { '/tls/own': own.key + own.certificate, '/tls/trust': own.authority },
+    )
+    const changed = {
+      KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: 'CLIENT:PLAINTEXT,CONTROLLER:SSL',
+      KAFKA_LISTENER_NAME_CONTROLLER_LOGGERHEAD_CERTIFICATE: 'cluster',
+    }
+    const links = ({ broker }: Node) => broker!.context.certificates.byListener.get('CONTROLLER')!
+    const hasAll = ({ broker }: Node) =>
+      nodes.every((_, nodeId) => broker!.context.cluster.quorum!.isAlive(nodeId))
+    for (const isOptional of ['true', 'false'])
+      for (const node of nodes) {
+        await node.restart({ ...changed, LOGGERHEAD_CLUSTER_TLS_OPTIONAL: isOptional })
+        await expect.poll(() => nodes.every(hasAll), { timeout: 30_000 }).toBe(true)
+      }
+    for (const node of nodes) {
+      expect(links(node).clientCertificates).toBe('none')
+      expect(links(node).context().certificate).not.toContain(own.certificate)
+    }
+    const address = `localhost:${nodes[0]!.broker!.listeners[0]!.port}`
+    expect(await runCommand(['topic', 'create', 'orders', '-r', '3', '-b', address])).toMatchObject(CREATED)
+  },
+)

@@ -62,9 +62,9 @@ export function adoptSecured(socket: TLSSocket, accept: (connection: Connection)
   connection.secured(socket, events)
 }
 
-/** Returns the value `tls-exporter` of a session (RFC 9266 §2). */
+/** Returns the value `tls-exporter` of a session (RFC 9266 §2). Deno lacks the function. */
 export function channelBindingOf(socket: TLSSocket): Buffer {
-  return socket.exportKeyingMaterial(32, 'EXPORTER-Channel-Binding', Buffer.alloc(0))
+  return socket.exportKeyingMaterial?.(32, 'EXPORTER-Channel-Binding', Buffer.alloc(0)) ?? Buffer.alloc(0)
 }
 
 class TlsConnection implements Connection {

@@ -39,12 +39,12 @@ type FixedSettings = { readonly [N in EffectiveName]?: ValueOf<N> }
  */
 const BOUND_LINKS: FixedSettings = {
   'ssl.client.auth': 'none',
-  'ssl.keystore.location': null,
-  'ssl.keystore.key': null,
   'ssl.enabled.protocols': ['TLSv1.3'],
   'ssl.protocol': 'TLSv1.3',
   'ssl.cipher.suites': [],
 }
+
+const NO_KEY_STORE: FixedSettings = { 'ssl.keystore.location': null, 'ssl.keystore.key': null }
 
 export class Certificates {
   readonly byListener = new Map<string, ListenerTls>()
@@ -187,6 +187,8 @@ export class Certificates {
     const source = listener === 'acme' ? 'acme' : certificateSourceOf(this.#config, listener)
     if (source === 'file' || !manager) return undefined
     const needsStandIn = isEarly && !hasKeyStore(settingsOf(this.#config, listener, this.#config), listener)
+    // Links have a key store only while they change over. Nodes that still use files accept nothing else.
+    if (listener === this.#config.quorum?.listener.name && !needsStandIn) return { identity: () => undefined }
     const answers = source === 'acme' && this.#config.value('loggerhead.acme.challenge') === 'tls-alpn-01'
     return {
       identity: () =>
@@ -235,7 +237,8 @@ function settingsOf(config: Config, listener: string, settings: ListenerSettings
   if (listener !== config.quorum?.listener.name) return settings
   const isManaged = certificateSourceOf(config, listener) === 'cluster'
   if (!isManaged && config.quorum.listener.protocol !== 'SSL') return settings
-  const fixed: FixedSettings = isManaged ? BOUND_LINKS : { 'ssl.client.auth': 'required' }
+  const bound = { ...BOUND_LINKS, ...(config.value('loggerhead.cluster.tls.optional') ? {} : NO_KEY_STORE) }
+  const fixed: FixedSettings = isManaged ? bound : { 'ssl.client.auth': 'required' }
   return {
     hasOwn: (listener, name) => settings.hasOwn(listener, name),
     valueFor: <N extends EffectiveName>(listener: string, name: N) =>

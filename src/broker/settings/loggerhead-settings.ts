@@ -55,7 +55,7 @@ export const loggerheadSettings = {
   'loggerhead.cluster.tls.optional': boolean(false, {
     doc:
       'Accepts nodes without TLS although the protocol of the controller listener is SSL. ' +
-      'True only while the nodes of a cluster change to SSL one after another.',
+      'True only while the nodes change to SSL, or from files to loggerhead.certificate=cluster.',
   }),
   'loggerhead.connection.request.bytes': long(null, {
     min: 1,

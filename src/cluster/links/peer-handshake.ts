@@ -17,7 +17,7 @@ import { admitsUnlisted, findLevelFault, type PeerLevels } from './peer-levels.t
 import { type OwnIdentity, PROTOCOL_VERSION } from './peer-link.ts'
 import { Hello, Proof, Welcome } from './peer-messages.ts'
 import { isSameProof, proofOf } from './peer-proof.ts'
-import { needsProof } from './peer-tls.ts'
+import { bindingFor, needsProof, UNBOUND_PROOF } from './peer-tls.ts'
 import { answerStrayClient, STRAY_CLIENT_TEXT } from './stray-client.ts'
 
 /** Number of requests of a Kafka client that are answered on one connection. */
@@ -92,20 +92,23 @@ export class Handshake {
   #greet(frame: Frame): void {
     const { own, random, logger } = this.#options
     const hello = decodeFrom(frame.reader, Hello, 0)
-    const refusal = this.#refusalOf(hello)
+    const binding = bindingFor(own, this.#connection.channelBinding?.(), hello)
+    const isUnbound = binding && !hello.bindsProof && this.#needsProof
+    const refusal = this.#refusalOf(hello) ?? (isUnbound ? UNBOUND_PROOF : null)
     this.address = hello.address
     own.address.host ||= this.#connection.local.host
     const clusterId = own.clusterId.agreeWith(hello) ?? own.clusterId.value
     const nonce = newUuid(random)
     const text = {
       clusterId,
+      binding,
       dialer: { nodeId: hello.nodeId, nonce: hello.nonce },
       acceptor: { nodeId: own.nodeId, nonce },
     }
     const proof = proofOf(own.secret, { ...text, role: 'acceptor' })
     const folders = { folder: own.admission.claim, findsForeign: own.admission.isForeign(hello) }
     const welcome = { ...own, ...this.#levelsFor(hello), ...folders, refusal, clusterId, nonce, proof }
-    this.#connection.send(encodeMessage(FrameKind.WELCOME, Welcome, welcome))
+    this.#connection.send(encodeMessage(FrameKind.WELCOME, Welcome, { ...welcome, bindsProof: !!binding }))
     if (refusal !== null) {
       this.#connection.end()
       if (hello.processId === own.processId) return

@@ -29,7 +29,7 @@ import { encodeFrame, encodeMessage, FrameKind, frameBytes, openFrame } from './
 import { findLevelFault, type PeerLevels } from './peer-levels.ts'
 import { Hello, Proof, Welcome } from './peer-messages.ts'
 import { isSameProof, proofOf } from './peer-proof.ts'
-import { needsProof, type PeerTls } from './peer-tls.ts'
+import { bindingFor, explainFailure, needsProof, type PeerTls, UNBOUND_PROOF } from './peer-tls.ts'
 
 /**
  * Version of the handshake. It must be the same on both sides, so old and new brokers cannot work together
@@ -102,8 +102,8 @@ export interface PeerLinkOptions {
 /** How this broker has greeted the other one. */
 interface Greeting {
   readonly nonce: string
-  /** Whether the connection has TLS, so that both sides have shown a certificate. */
-  readonly isEncrypted: boolean
+  /** The channel binding of the session. Undefined without TLS. */
+  readonly binding: Buffer | undefined
 }
 
 export class PeerLink {
@@ -240,18 +240,13 @@ export class PeerLink {
     this.#askedAt = clock.mono()
     this.#timer = clock.after(timeoutMs * HANDSHAKE_TIMEOUTS, () => this.#abortDial(), 'peer-dial')
     network
-      .connect(
-        this.#dialled,
-        connection => this.#begin(connection, tls !== null),
-        controller.signal,
-        tls?.client,
-      )
+      .connect(this.#dialled, connection => this.#begin(connection), controller.signal, tls?.client)
       .catch(error => {
         this.#timer?.cancel()
         this.#dialing = undefined
         const isPlain = error instanceof TlsError && error.problem === 'no-tls'
         this.#isPlainNext = isPlain && own.tls?.isOptional === true
-        this.#retry(String((error as NodeJS.ErrnoException).code ?? (error as Error).message))
+        this.#retry(String(error.code ?? explainFailure(error, own.tls)))
       })
   }
 
@@ -291,7 +286,7 @@ export class PeerLink {
     this.#connection?.destroy()
   }
 
-  #begin(connection: Connection, isEncrypted: boolean): ConnectionEvents {
+  #begin(connection: Connection): ConnectionEvents {
     const { own, clock, random, timeoutMs } = this.#options
     this.#timer?.cancel()
     this.#connection = connection
@@ -305,19 +300,26 @@ export class PeerLink {
     this.#timer = clock.after(timeoutMs * HANDSHAKE_TIMEOUTS, giveUp, 'peer-handshake')
     own.address.host ||= connection.local.host
     const nonce = newUuid(random)
+    const binding = connection.channelBinding?.()
     let refusal: string | undefined
     const assembler = new FrameAssembler({
       frameBytesMax: HANDSHAKE_BYTES_MAX,
       deliver: frame => {
-        if (!this.#outbox) refusal = this.#welcome(connection, frame, { nonce, isEncrypted })
+        if (!this.#outbox) refusal = this.#welcome(connection, frame, { nonce, binding })
         else if (openFrame(frame).kind === FrameKind.PONG) this.#ponged(this.#outbox)
       },
       keep: (chunk, start) => Buffer.from(chunk.subarray(start)),
     })
-    const hasSecret = own.secret !== null || !isEncrypted
+    const hasSecret = own.secret !== null || !binding
     const { value: clusterId, isProvisional } = own.clusterId
     const identity = { ...own, ...own.levels(), clusterId, isProvisional, folder: own.admission.claim }
-    const hello = { protocolVersion: PROTOCOL_VERSION, hasSecret, ...identity, nonce }
+    const hello = {
+      protocolVersion: PROTOCOL_VERSION,
+      hasSecret,
+      bindsProof: !!binding?.length,
+      ...identity,
+      nonce,
+    }
     connection.send(encodeMessage(FrameKind.HELLO, Hello, hello))
     return {
       data: bytes => {
@@ -329,7 +331,12 @@ export class PeerLink {
         }
       },
       drain: () => {},
-      close: error => this.#closed(connection, refusal ?? error?.message ?? reason, refusal !== undefined),
+      close: error =>
+        this.#closed(
+          connection,
+          refusal ?? (error ? explainFailure(error, own.tls) : reason),
+          refusal !== undefined,
+        ),
     }
   }
 
@@ -339,7 +346,12 @@ export class PeerLink {
     const frame = openFrame(bytes)
     if (frame.kind !== FrameKind.WELCOME) return undefined
     const welcome = decodeFrom(frame.reader, Welcome, 0)
-    if (this.nodeId === null && welcome.processId === own.processId)
+    // Anybody can repeat the id of this process from the greeting, so this broker too must prove the secret.
+    if (
+      this.nodeId === null &&
+      welcome.processId === own.processId &&
+      !findProofFault(own, greeting, welcome)
+    )
       return void this.#options.onReady(this, welcome)
     const levels = own.levels()
     const misfit = findLevelFault(levels, welcome)
@@ -352,7 +364,7 @@ export class PeerLink {
       return problem
     }
     if (this.nodeId === null) return void this.#options.onReady(this, welcome)
-    const text = textOf(own, greeting.nonce, welcome)
+    const text = textOf(own, greeting, welcome)
     const proof = { proof: proofOf(own.secret, { ...text, role: 'dialer' }) }
     connection.send(encodeMessage(FrameKind.PROOF, Proof, proof))
     this.#timer?.cancel()
@@ -367,17 +379,12 @@ export class PeerLink {
     return undefined
   }
 
-  #problemWith(
-    welcome: { clusterId: string; nodeId: number; processId: string; nonce: string; proof: Buffer },
-    { nonce, isEncrypted }: Greeting,
-  ): string | null {
+  #problemWith(welcome: Welcomed, greeting: Greeting): string | null {
     const { own, nodeId } = this.#options
     // The name of another broker may lead here for a while, if this one has taken over its IP address.
     if (welcome.processId === own.processId) return 'this is the same broker'
     if (nodeId !== null && welcome.nodeId !== nodeId) return `node ${welcome.nodeId} answers there`
-    if (!needsProof(own, isEncrypted)) return null
-    const expected = proofOf(own.secret, { ...textOf(own, nonce, welcome), role: 'acceptor' })
-    return isSameProof(welcome.proof, expected) ? null : 'it has another loggerhead.cluster.secret'
+    return findProofFault(own, greeting, welcome)
   }
 
   #closed(connection: Connection, reason: string, isRefusal: boolean): void {
@@ -408,8 +415,18 @@ function isSame(one: Address, other: Address): boolean {
   return one.host === other.host && one.port === other.port
 }
 
-type Acceptor = { clusterId: string; nodeId: number; nonce: string }
+type Welcomed = DecodedOf<typeof Welcome>
 
-function textOf(own: OwnIdentity, nonce: string, acceptor: Acceptor) {
-  return { clusterId: acceptor.clusterId, dialer: { nodeId: own.nodeId, nonce }, acceptor }
+function textOf(own: OwnIdentity, { nonce, binding }: Greeting, acceptor: Welcomed) {
+  const dialer = { nodeId: own.nodeId, nonce }
+  return { clusterId: acceptor.clusterId, dialer, acceptor, binding: bindingFor(own, binding, acceptor) }
+}
+
+function findProofFault(own: OwnIdentity, greeting: Greeting, welcome: Welcomed): string | null {
+  if (!needsProof(own, greeting.binding !== undefined)) return null
+  const text = textOf(own, greeting, welcome)
+  if (isSameProof(welcome.proof, proofOf(own.secret, { ...text, role: 'acceptor' }))) return null
+  const reason = 'it has another loggerhead.cluster.secret'
+  if (!text.binding || welcome.proof.length === 0) return reason
+  return welcome.bindsProof ? `${reason}, or a proxy between the nodes ends TLS` : UNBOUND_PROOF
 }

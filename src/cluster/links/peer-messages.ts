@@ -76,6 +76,9 @@ const address = { host: string, port: int32 }
 /** Where the sender accepts connections of other brokers. Earlier builds say nothing. */
 const ownAddress = struct(address).nullable().default(null).tagged(7)
 
+/** Whether the sender binds proofs to the session of TLS (`peer-proof`). Earlier builds do not. */
+const bindsProof = bool.default(false).tagged(8)
+
 export const Hello = define('Hello', {
   ...levels,
   /** Whether the broker can prove a secret. With a certificate, it may have none. */
@@ -84,6 +87,7 @@ export const Hello = define('Hello', {
   isProvisional: bool.default(false).tagged(4),
   folder: folder.tagged(5),
   address: ownAddress,
+  bindsProof,
   /** Version of the handshake. */
   protocolVersion: int16,
   clusterId: string,
@@ -99,6 +103,7 @@ export const Welcome = define('Welcome', {
   /** Whether the connection is refused because the folders are from different clusters. */
   findsForeign: bool.default(false).tagged(6),
   address: ownAddress,
+  bindsProof,
   /** The reason why the connection is refused, or null. */
   refusal: string.nullable(),
   /** The cluster id on which both brokers agree. If there is none, that of the sender. */

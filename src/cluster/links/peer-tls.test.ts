@@ -1,18 +1,25 @@
+import { once } from 'node:events'
+import type { AddressInfo } from 'node:net'
+import type { Duplex } from 'node:stream'
+import { connect as connectTls, createServer } from 'node:tls'
 import { afterEach, expect, test, vi } from 'vitest'
 import { BufferPool } from '../../base/buffer-pool.ts'
 import type { IssuedCertificate } from '../../base/certificates/certificate.ts'
 import { silentLogger } from '../../base/logger.ts'
-import type { Network } from '../../base/network.ts'
+import type { Connection, Network } from '../../base/network.ts'
 import { newCertificate } from '../../base/node/authority.ts'
 import { NodeClock } from '../../base/node/node-clock.ts'
 import { NodeNetwork } from '../../base/node/node-network.ts'
 import { NodeRandom } from '../../base/node/node-random.ts'
+import { decodeFrom } from '../../protocol/codec.ts'
+import { FeatureLevel } from '../metadata/feature-level.ts'
 import { ClusterId } from './cluster-id.ts'
 import { PeerAdmission } from './peer-admission.ts'
-import { encodeFrame, FrameKind } from './peer-frame.ts'
+import { encodeFrame, encodeMessage, FrameKind, openFrame } from './peer-frame.ts'
 import { type OwnIdentity, PeerLink, type PeerLinkOptions } from './peer-link.ts'
 import { PeerLinks } from './peer-links.ts'
-import type { PeerTls } from './peer-tls.ts'
+import { Hello, Welcome } from './peer-messages.ts'
+import { type PeerTls, UNBOUND_PROOF } from './peer-tls.ts'
 
 const ours = newCertificate([])
 const foreign = newCertificate([])
@@ -23,7 +30,14 @@ afterEach(async () => {
 })
 
 /** How a broker proves who it is. */
-type Side = Pick<OwnIdentity, 'secret' | 'tls'>
+interface Side extends Pick<OwnIdentity, 'secret' | 'tls'> {
+  level?: number
+  /** Whether it knows no channel bindings, as an earlier build and Deno do. */
+  isEarlier?: boolean
+}
+
+const seenBy = ({ isEarlier }: Side, connection: Connection) =>
+  isEarlier ? Object.assign(connection, { channelBinding: () => Buffer.alloc(0) }) : connection
 
 /** Returns how a broker with this certificate encrypts its links. It trusts our authority. */
 function tlsWith({ key, certificate }: IssuedCertificate, { isOptional = false } = {}): PeerTls {
@@ -36,8 +50,22 @@ function tlsWith({ key, certificate }: IssuedCertificate, { isOptional = false }
   }
 }
 
+/** Returns how a broker with the source `cluster` encrypts its links. */
+function clusterTls(shown = foreign, options = {}): PeerTls {
+  const { server, client, isOptional } = tlsWith(shown, options)
+  return {
+    server: { ...server, clientCertificates: 'none' },
+    client: { ...client, acceptsAnyCertificate: true },
+    isOptional,
+  }
+}
+
 const identityOf = (nodeId: number, side: Side): OwnIdentity => {
-  const levels = () => ({ oldestLevel: 1, newestLevel: 1, clusterLevel: 1 })
+  const levels = () => ({
+    oldestLevel: 1,
+    newestLevel: FeatureLevel.CERTIFICATES,
+    clusterLevel: side.level ?? 1,
+  })
   const clusterId = new ClusterId('c')
   const metadata = () => ({ id: `${nodeId}.disk`, voters: { version: 0, members: [], learners: [] } })
   const admission = new PeerAdmission({
@@ -66,7 +94,12 @@ async function listen(side: Side, received: () => void): Promise<{ links: PeerLi
     connect: () => Promise.reject(new Error('it only listens')),
     listen: async (address, accept, failed, tls) => {
       const isFar = { remote: { host: '10.0.0.1', port: 1 } }
-      const listener = await network.listen(address, one => accept(Object.assign(one, isFar)), failed, tls)
+      const listener = await network.listen(
+        address,
+        one => accept(Object.assign(seenBy(side, one), isFar)),
+        failed,
+        tls,
+      )
       port = listener.address.port
       return listener
     },
@@ -98,13 +131,23 @@ async function listen(side: Side, received: () => void): Promise<{ links: PeerLi
 
 type LinkEvents = Pick<PeerLinkOptions, 'onReady' | 'onUnreachable' | 'onMisfit'>
 
-function connect(from: Side, port: number, events: LinkEvents, hasFlowControl = true): void {
+function connect(
+  from: Side,
+  port: number,
+  events: LinkEvents & Partial<PeerLinkOptions>,
+  hasFlowControl = true,
+): void {
   const link = new PeerLink({
     own: identityOf(1, from),
     address: { host: '127.0.0.1', port },
     source: 'settings',
     nodeId: 2,
-    network,
+    network: {
+      lookUp: host => network.lookUp(host),
+      listen: () => expect.unreachable(),
+      connect: (address, begin, ...rest) =>
+        network.connect(address, one => begin(seenBy(from, one)), ...rest),
+    },
     clock,
     random,
     timeoutMs: 5_000,
@@ -119,11 +162,11 @@ function connect(from: Side, port: number, events: LinkEvents, hasFlowControl = 
  * Lets one broker connect to another. Returns `connected` when a frame has arrived, or why the last of the
  * given number of attempts has failed.
  */
-async function dial(from: Side, to: Side, attempts = 1): Promise<string> {
+async function dial(from: Side, to: Side, attempts = 1, via = async (port: number) => port): Promise<string> {
   const { promise, resolve } = Promise.withResolvers<string>()
   const { port } = await listen(to, () => resolve('connected'))
   let failures = 0
-  connect(from, port, {
+  connect(from, await via(port), {
     onReady: ready => void ready.send(encodeFrame(FrameKind.LEADERS, () => {})),
     onUnreachable: (_, reason) => {
       if (++failures === attempts) resolve(reason)
@@ -191,4 +234,105 @@ test('with TLS, the beginning of a frame is a sign of life', async () => {
   const [header] = encodeFrame(FrameKind.LEADERS, () => {}, [Buffer.alloc(1_000_000)])
   link.send([header!, Buffer.alloc(500_000)])
   await vi.waitUntil(() => links.heardAt(1), { timeout: 5_000, interval: 5 })
+})
+
+/** Starts a third party that ends TLS with a certificate of our authority. Returns its port. */
+async function intrude(serve: (socket: Duplex) => void): Promise<number> {
+  const server = createServer({ key: ours.key, cert: ours.certificate }, socket => {
+    opened.push({ close: () => socket.destroy() })
+    serve(socket.on('error', () => {}))
+  })
+  opened.push(server)
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  return (server.address() as AddressInfo).port
+}
+
+/** Passes all bytes on. With `strips`, it turns off `bindsProof` in both greetings. */
+const relay = (strips: boolean) => (port: number) =>
+  intrude(near => {
+    const own = { key: ours.key, cert: ours.certificate, rejectUnauthorized: false }
+    const far = connectTls({ port, host: '127.0.0.1', ...own }).on('error', () => {})
+    const pass = (from: Duplex, to: Duplex, schema: typeof Hello) =>
+      from.once('data', (bytes: Buffer) => {
+        const { kind, reader } = openFrame(bytes.subarray(4))
+        const stripped = encodeMessage(kind, schema, { ...decodeFrom(reader, schema, 0), bindsProof: false })
+        to.write(strips ? Buffer.concat(stripped) : bytes)
+        from.pipe(to)
+      })
+    pass(near, far, Hello)
+    pass(far, near, Welcome as never)
+  })
+
+const managed: Side = { secret: 's', tls: clusterTls() }
+const files: Side = { secret: 's', tls: tlsWith(ours) }
+const upgraded: Side = { ...files, level: FeatureLevel.CERTIFICATES }
+const RELAYED = 'it has another loggerhead.cluster.secret, or a proxy between the nodes ends TLS'
+
+test.each([
+  ['the source cluster', managed, false, RELAYED],
+  ['the source cluster', managed, true, UNBOUND_PROOF],
+  ['files', files, false, RELAYED],
+  ['files at the level CERTIFICATES', upgraded, true, UNBOUND_PROOF],
+  ['files at an earlier level', files, true, 'connected'],
+])(
+  'a relay is refused, unless it can pass for an earlier build: %s (%#)',
+  async (_, side, strips, result) => {
+    expect(await dial(side, side)).toBe('connected')
+    expect(await dial(side, side, 1, relay(strips))).toBe(result)
+  },
+)
+
+test('an earlier build connects only to links with files, below the level CERTIFICATES', async () => {
+  const earlier = { ...files, isEarlier: true }
+  for (const [side, result] of [
+    [files, 'connected'],
+    [upgraded, UNBOUND_PROOF],
+    [{ secret: 's', tls: clusterTls(ours) }, UNBOUND_PROOF],
+  ] as const)
+    expect([await dial(earlier, side), await dial(side, earlier)]).toEqual([result, result])
+})
+
+test('a runtime without channel bindings refuses links with the source cluster', async () => {
+  const unable = { ...managed, isEarlier: true }
+  expect(await dial(unable, unable)).toBe('the connection was closed')
+  expect(await dial(unable, managed)).toMatch(/^this runtime cannot bind/)
+})
+
+test('a new node that knows no level reaches a cluster that demands bound proofs', async () => {
+  expect(await dial({ ...files, level: 0 }, upgraded)).toBe('connected')
+  expect(await dial(upgraded, { ...files, level: 0 })).toBe('connected')
+})
+
+test('with the source cluster, only the secret counts, even while TLS is optional', async () => {
+  const changing = { secret: 's', tls: clusterTls(ours, { isOptional: true }) }
+  expect(await dial(changing, { ...changing, secret: 'x' })).toBe(RELAYED)
+  expect(await dial({ ...files, secret: null }, changing)).not.toBe('connected')
+  expect(await dial(changing, { ...files, secret: null })).toBe('it has another loggerhead.cluster.secret')
+})
+
+test('a node that has changed its links too early names the remedy', async () => {
+  expect(await dial(managed, { secret: 's', tls: null })).toMatch(
+    /no TLS yet, set loggerhead.cluster.tls.optional/,
+  )
+  expect(await dial(managed, files)).toMatch(/keep the key store, and set loggerhead.cluster.tls.optional/)
+})
+
+test('a seed cannot pass for the asking broker by repeating its greeting', async () => {
+  const port = await intrude(socket =>
+    socket.once('data', (bytes: Buffer) => {
+      const hello = decodeFrom(openFrame(bytes.subarray(4)).reader, Hello, 0)
+      const welcome = { ...hello, findsForeign: false, refusal: null, proof: Buffer.alloc(32) }
+      socket.write(Buffer.concat(encodeMessage(FrameKind.WELCOME, Welcome, welcome)))
+    }),
+  )
+  const result = await new Promise(resolve => {
+    const onUnreachable = (_: PeerLink, reason: string) => resolve(reason)
+    connect(managed, port, {
+      nodeId: null,
+      onReady: () => resolve('found'),
+      onUnreachable,
+      onMisfit: resolve,
+    })
+  })
+  expect(result).toBe('this is the same broker')
 })

@@ -1,5 +1,7 @@
 /** How links between brokers are encrypted, and when certificates take the place of the cluster's secret. */
-import type { TlsClient, TlsServer } from '../../base/tls.ts'
+import { type TlsClient, TlsError, type TlsServer } from '../../base/tls.ts'
+import { FeatureLevel } from '../metadata/feature-level.ts'
+import type { PeerLevels } from './peer-levels.ts'
 
 /** The certificates of the links. Both sides show one, unless the secret is what lets a broker in. */
 export interface PeerTls {
@@ -19,6 +21,35 @@ export function needsProof(
   own: { secret: string | null; tls: PeerTls | null },
   isEncrypted: boolean,
 ): boolean {
-  if (own.tls?.needsSecret) return true
+  if (own.tls?.needsSecret || own.tls?.client.acceptsAnyCertificate) return true
   return !isEncrypted || (own.secret !== null && own.tls?.isOptional === false)
+}
+
+export const UNBOUND_PROOF = 'its version of Loggerhead is too old to bind the proof of the secret to TLS'
+
+/**
+ * Returns the channel binding that both proofs on a link cover. The other side can do without it only while
+ * earlier builds may be in the cluster, and only if certificates are checked. Otherwise, a relay would claim
+ * to be such a build.
+ */
+export function bindingFor(
+  own: { tls: PeerTls | null; levels: () => PeerLevels },
+  binding: Buffer | undefined,
+  other: { bindsProof: boolean },
+): Buffer | undefined {
+  const isUnchecked = own.tls?.client.acceptsAnyCertificate
+  if (binding?.length === 0 && isUnchecked)
+    throw new Error('this runtime cannot bind the proof of the secret to TLS: use Node, or a key store')
+  const isDemanded = isUnchecked || own.levels().clusterLevel >= FeatureLevel.CERTIFICATES
+  return binding?.length && (other.bindsProof || isDemanded) ? binding : undefined
+}
+
+/** Returns why a link has failed, with the remedy if this broker may have changed its links before others. */
+export function explainFailure(error: NodeJS.ErrnoException, tls: PeerTls | null): string {
+  const problem = error instanceof TlsError ? error.problem : undefined
+  const remedy = 'set loggerhead.cluster.tls.optional=true on this node until all nodes have changed'
+  if (problem === 'no-tls' && !tls?.isOptional) return `${error.message}. If it has no TLS yet, ${remedy}`
+  if (problem === 'refused-certificate' && tls?.client.acceptsAnyCertificate)
+    return `${error.message}. If its links still use files, keep the key store, and ${remedy}`
+  return error.message
 }
