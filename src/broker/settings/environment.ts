@@ -34,6 +34,7 @@ const notSettings = [
   /^KAFKA_((KRAFT_)?CLUSTER_ID|ADVERTISED_(HOST_NAME|PORT)|PORT)$/,
   // `secret-files` reads these variables.
   /^KAFKA_SSL_(KEY|KEYSTORE|TRUSTSTORE)_(FILENAME|CREDENTIALS)$/,
+  /^LOGGERHEAD_(CLUSTER_SECRET|CERTIFICATES_PASSPHRASE(_OLD)?)_FILE$/,
   /^KAFKA_TLS_(TYPE|TRUSTSTORE_FILE|(.+_)?CLIENT_AUTH)$/,
   /^KAFKA_(CERTIFICATE_PASSWORD|CLIENT_(USERS|PASSWORDS))(_FILE)?$/,
   // With these variables, Bitnami's image prepares the logins of Kafka's own brokers and tools.

@@ -20,6 +20,21 @@ const tlsOf = ({ given }: Config) =>
   )
 const warningsOf = ({ notices }: Config) => notices.filter(({ level }) => level === 'warn')
 
+test('the passphrases and the secret of the cluster may come from files', async () => {
+  const env = {
+    KAFKA_LISTENERS: 'SSL://:9093',
+    LOGGERHEAD_CERTIFICATE: 'cluster',
+    LOGGERHEAD_CERTIFICATES_PASSPHRASE_FILE: '/run/new',
+    LOGGERHEAD_CERTIFICATES_PASSPHRASE_OLD_FILE: '/run/old',
+    LOGGERHEAD_CLUSTER_SECRET_FILE: '/run/secret',
+  }
+  const config = await load(env, { '/run/new': 'one\n', '/run/old': 'two', '/run/secret': 'three' })
+  const names = ['certificates.passphrase', 'certificates.passphrase.old', 'cluster.secret'] as const
+  expect(names.map(name => config.value(`loggerhead.${name}`))).toEqual(['one', 'two', 'three'])
+  expect(warningsOf(config)).toEqual([])
+  await expect(load(env)).rejects.toThrow('/run/secret (LOGGERHEAD_CLUSTER_SECRET_FILE) cannot be read')
+})
+
 describe('the variables of Apache and Confluent', () => {
   const env = {
     KAFKA_LISTENERS: 'SSL://:9093',

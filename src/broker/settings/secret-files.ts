@@ -7,6 +7,8 @@
  * - KAFKA_OPTS names a JAAS file with users.
  *
  * A file is read only if a listener needs it. A setting that is given directly takes precedence.
+ *
+ * Loggerhead's own secrets have variables that end in _FILE. Only an option takes precedence over them.
  */
 import { type Disk, hasCode, readWhole } from '../../base/disk.ts'
 import { JaasError, parseJaasFile } from './jaas-file.ts'
@@ -28,10 +30,20 @@ const PASSWORD_FILES = {
 /** The folders in which Bitnami's image looks for files. The first takes precedence. */
 const BITNAMI_FOLDERS = ['/bitnami/kafka/config', '/opt/bitnami/kafka/config']
 const BITNAMI = "default of Bitnami's image"
+const OWN_SECRETS = {
+  LOGGERHEAD_CLUSTER_SECRET_FILE: 'loggerhead.cluster.secret',
+  LOGGERHEAD_CERTIFICATES_PASSPHRASE_FILE: 'loggerhead.certificates.passphrase',
+  LOGGERHEAD_CERTIFICATES_PASSPHRASE_OLD_FILE: 'loggerhead.certificates.passphrase.old',
+}
 const JAAS_PROPERTY = 'java.security.auth.login.config'
 
 /** Like `loadConfig`, but also reads the files. Throws a `ConfigError` if one of them cannot be used. */
-export async function loadConfigWithSecrets(sources: ConfigSources, disk: Disk): Promise<Config> {
+export async function loadConfigWithSecrets(given: ConfigSources, disk: Disk): Promise<Config> {
+  // The settings may be invalid without these secrets, so they come first.
+  const own: Flag[] = []
+  for (const [flag, name] of Object.entries(OWN_SECRETS))
+    if (given.env?.[flag]) own.push({ name, text: await readSecret(disk, given.env[flag], flag), flag })
+  const sources = { ...given, flags: [...own, ...(given.flags ?? [])] }
   const config = loadConfig(sources)
   const protocols = [...config.listeners, config.quorum?.listener].map(listener => listener?.protocol ?? '')
   const secrets = new SecretFiles(config, sources.env ?? {}, disk)
@@ -44,9 +56,7 @@ export async function loadConfigWithSecrets(sources: ConfigSources, disk: Disk):
     await secrets.addJaasUsers()
   }
   const { found } = secrets
-  return found.size === 0
-    ? config
-    : loadConfig({ ...sources, flags: [...found.values(), ...(sources.flags ?? [])] })
+  return found.size === 0 ? config : loadConfig({ ...sources, flags: [...found.values(), ...sources.flags] })
 }
 
 class SecretFiles {
@@ -69,7 +79,7 @@ class SecretFiles {
     for (const [variable, name] of Object.entries(PASSWORD_FILES)) {
       const file = this.#env[variable]
       if (file && !this.#has(name))
-        this.#add(name, await this.#read(`${SECRETS}/${file}`, variable), variable)
+        this.#add(name, await readSecret(this.#disk, `${SECRETS}/${file}`, variable), variable)
     }
   }
 
@@ -97,8 +107,12 @@ class SecretFiles {
     )
     if (!store || this.#has('ssl.keystore.location') || this.#has('ssl.keystore.key')) return
     if (!isPem) return this.#add('ssl.keystore.location', store, BITNAMI)
-    this.#add('ssl.keystore.certificate.chain', await this.#read(store, BITNAMI), BITNAMI)
-    this.#add('ssl.keystore.key', await this.#read(store.replace(/pem$/, 'key'), BITNAMI), BITNAMI)
+    this.#add('ssl.keystore.certificate.chain', await readSecret(this.#disk, store, BITNAMI), BITNAMI)
+    this.#add(
+      'ssl.keystore.key',
+      await readSecret(this.#disk, store.replace(/pem$/, 'key'), BITNAMI),
+      BITNAMI,
+    )
   }
 
   /** Bitnami's image also has a user with a published password by default. This one does not. */
@@ -137,7 +151,7 @@ class SecretFiles {
     if (path === undefined) return
     const origin = named === undefined ? BITNAMI : 'KAFKA_OPTS'
     try {
-      const sections = parseJaasFile(await this.#read(path, origin), properties)
+      const sections = parseJaasFile(await readSecret(this.#disk, path, origin), properties)
       for (const { name } of listeners) {
         const own = `${name.toLowerCase()}.KafkaServer`
         const users = sections.get(sections.has(own) ? own : 'KafkaServer')
@@ -160,7 +174,7 @@ class SecretFiles {
   /** Returns the value of a variable, or the content of the file that the same name with `_FILE` names. */
   async #bitnamiValue(variable: string): Promise<string | undefined> {
     const path = this.#env[`${variable}_FILE`]
-    return path ? this.#read(path, `${variable}_FILE`) : this.#env[variable]
+    return path ? readSecret(this.#disk, path, `${variable}_FILE`) : this.#env[variable]
   }
 
   /** Only a container has these folders for this broker. On a machine, they belong to another program. */
@@ -173,16 +187,16 @@ class SecretFiles {
     }
     return undefined
   }
+}
 
-  /** Returns the text in a file without the line ends at its end, as a shell does. */
-  async #read(path: string, origin: string): Promise<string> {
-    try {
-      return String(await readWhole(this.#disk, path)).replace(/[\r\n]+$/, '')
-    } catch (error) {
-      const remedy = hasCode(error, 'ENOENT') ? 'put the file there' : 'let the user of the broker read it'
-      const { code } = error as NodeJS.ErrnoException
-      throw new ConfigError([`${path} (${origin}) cannot be read (${code}): ${remedy}`])
-    }
+/** Returns the text in a file without the line ends at its end, as a shell does. */
+async function readSecret(disk: Disk, path: string, origin: string): Promise<string> {
+  try {
+    return String(await readWhole(disk, path)).replace(/[\r\n]+$/, '')
+  } catch (error) {
+    const remedy = hasCode(error, 'ENOENT') ? 'put the file there' : 'let the user of the broker read it'
+    const { code } = error as NodeJS.ErrnoException
+    throw new ConfigError([`${path} (${origin}) cannot be read (${code}): ${remedy}`])
   }
 }
 
