@@ -104,7 +104,9 @@ async function addSchemas(snapshot: ClusterSnapshot, broker: BrokerContext): Pro
 }
 
 function addAccess(snapshot: ClusterSnapshot, { cluster, config }: BrokerContext): void {
-  const { credentials, acls, storeAccess } = cluster.metadata
+  const { credentials, acls, storeAccess, certificates } = cluster.metadata
+  if (certificates.has('authority'))
+    snapshot.leftOut.push("the cluster's certificate authority: clients must trust that of the new cluster")
   if (storeAccess.isEnabled)
     snapshot.leftOut.push('the roles of the key-value store, and its need for logins')
   if (!config.value('loggerhead.remote.copy.secrets')) {

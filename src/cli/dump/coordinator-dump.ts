@@ -1,22 +1,34 @@
 /**
- * Prints the records of the coordinators' topics as JSON. The folder of a log tells its topic.
+ * Prints the records of the coordinators' topics, and the certificates in the metadata, as JSON. The folder
+ * of a log tells its topic.
  */
 import { basename, dirname, resolve } from 'node:path'
+import { decodeChange } from '../../cluster/metadata/metadata-records.ts'
+import { MetadataRecordType } from '../../protocol/internal/cluster-metadata.ts'
 import { coordinatorRecordJson, RECORD_TYPES_BY_TOPIC } from '../../protocol/internal/coordinator-json.ts'
-import type { RecordTypes } from '../../protocol/internal/coordinator-records.ts'
-
-/** Returns the types of the records in a log, or undefined if it is not the log of a coordinator. */
-export function recordTypesOf(path: string): RecordTypes | undefined {
-  const folder = basename(dirname(resolve(path)))
-  return RECORD_TYPES_BY_TOPIC.get(folder.replace(/-\d+(?:\.[\w-]+-(?:delete|future|stray))?$/, ''))
-}
 
 /** Returns the type, key and value of a record as text, or undefined if this version cannot decode them. */
-export function coordinatorRecordText(
-  types: RecordTypes,
-  key: Buffer | null,
-  value: Buffer | null,
-): string | undefined {
-  const json = coordinatorRecordJson(types, key, value)
-  return json && `${json.type} key ${JSON.stringify(json.key)} value ${JSON.stringify(json.value)}`
+export type RecordDecoder = (key: Buffer | null, value: Buffer | null) => string | undefined
+
+/** Returns undefined for the log of a user's topic. */
+export function decoderOf(path: string): RecordDecoder | undefined {
+  const topic = basename(dirname(resolve(path))).replace(/-\d+(?:\.[\w-]+-(?:delete|future|stray))?$/, '')
+  if (topic === '__cluster_metadata') return certificateText
+  const types = RECORD_TYPES_BY_TOPIC.get(topic)
+  if (!types) return undefined
+  return (key, value) => {
+    const json = coordinatorRecordJson(types, key, value)
+    return json && `${json.type} key ${JSON.stringify(json.key)} value ${JSON.stringify(json.value)}`
+  }
+}
+
+/** Leaves out the sealed keys. People pass dumps on, and a reader could guess at the passphrase. */
+function certificateText(key: Buffer | null, value: Buffer | null): string | undefined {
+  if (!key || key.length < 2 || key.readInt16BE(0) !== MetadataRecordType.CERTIFICATE) return undefined
+  const hide = (name: string, part: unknown) => (name === 'salt' || name === 'ciphertext' ? undefined : part)
+  try {
+    return JSON.stringify(decodeChange(key, value), hide)
+  } catch {
+    return 'a certificate that this version cannot decode'
+  }
 }

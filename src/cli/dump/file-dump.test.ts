@@ -4,6 +4,7 @@ import { listKafkaFiles, readKafkaFile, readOldMessages } from '../../../test/su
 import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { CorruptionError } from '../../base/disk.ts'
 import { MemoryDisk } from '../../base/memory-disk.ts'
+import { encodeChange } from '../../cluster/metadata/metadata-records.ts'
 import {
   encodeRecordKey,
   encodeRecordValue,
@@ -76,6 +77,22 @@ test('decodes the records of share groups and of their state', async () => {
   const state = encodeRecordKey(shareStateRecords.shareSnapshot, { groupId, topicId, partition: 3 })
   expect(await textOf('__consumer_offsets-7', group)).toContain('shareGroupMetadata key {"groupId":"mailer"}')
   expect(await textOf('__share_group_state-7', state)).toMatch(/shareSnapshot key .*"mailer".*"partition":3/)
+})
+
+test('prints the certificates in the metadata, but not their sealed keys', async () => {
+  const key = { passphraseId: '0a1b', salt: 'c2FsdA==', ciphertext: 'c2VhbGVk' }
+  const record = encodeChange({
+    type: 'certificate',
+    name: 'acme',
+    value: { order: { key, names: ['a.b'] } },
+  })
+  const newer = { ...record, value: Buffer.concat([Buffer.from('0009', 'hex'), record.value!.subarray(2)]) }
+  const log = buildBatch([record, newer].map(one => ({ ...one, timestamp: 0 })))
+  const lines = await dump(`__cluster_metadata-0/${LOG}`, log, true)
+  expect(lines.slice(1).map(line => line.replace(/^.*Z /, ''))).toEqual([
+    '{"type":"certificate","name":"acme","value":{"order":{"key":{"passphraseId":"0a1b"},"names":["a.b"]}}}',
+    'a certificate that this version cannot decode',
+  ])
 })
 
 test('prints a log larger than its window, and a batch larger than that', async () => {

@@ -7,12 +7,11 @@
 import { basename } from 'node:path'
 import { CorruptionError, type Disk, type File } from '../../base/disk.ts'
 import { compressionName, decompress } from '../../protocol/compression.ts'
-import type { RecordTypes } from '../../protocol/internal/coordinator-records.ts'
 import * as batch from '../../protocol/record-batch.ts'
 import { findDamage } from '../../protocol/record-batch-check.ts'
 import { RecordCursor } from '../../protocol/record-cursor.ts'
 import { findOtherFormat, otherFormatError } from '../../storage/log/recovery/other-format.ts'
-import { coordinatorRecordText, recordTypesOf } from './coordinator-dump.ts'
+import { decoderOf, type RecordDecoder } from './coordinator-dump.ts'
 
 const WINDOW_BYTES = 1 << 20
 
@@ -22,12 +21,12 @@ export async function* describeLog(
   path: string,
   options: { records: boolean },
 ): AsyncGenerator<string> {
-  const types = recordTypesOf(path)
+  const decode = decoderOf(path)
   const file = await disk.open(path, { mode: 'read' })
   try {
     for await (const { buffer, at, position } of batchesOf(file)) {
       yield batchLine(buffer, at, position)
-      if (options.records) yield* recordLines(buffer, at, batch.isControl(buffer, at) ? undefined : types)
+      if (options.records) yield* recordLines(buffer, at, batch.isControl(buffer, at) ? undefined : decode)
     }
   } finally {
     await file.close()
@@ -92,7 +91,7 @@ function batchLine(buffer: Buffer, at: number, position: number): string {
   )
 }
 
-function* recordLines(buffer: Buffer, at: number, types: RecordTypes | undefined): Generator<string> {
+function* recordLines(buffer: Buffer, at: number, decode: RecordDecoder | undefined): Generator<string> {
   const end = at + batch.batchBytesOf(buffer, at)
   const stored = buffer.subarray(at + batch.BATCH_HEADER_BYTES, end)
   const codec = batch.codecOf(buffer, at)
@@ -104,8 +103,7 @@ function* recordLines(buffer: Buffer, at: number, types: RecordTypes | undefined
     const time = timeText(batch.baseTimestampOf(buffer, at) + cursor.timestampDelta)
     const headers = cursor.headers.map(({ key, value }) => `${shown(key)}: ${shown(value)}`).join(', ')
     const { key, value } = cursor
-    const text =
-      (types && coordinatorRecordText(types, key, value)) ?? `key ${shown(key)} value ${shown(value)}`
+    const text = decode?.(key, value) ?? `key ${shown(key)} value ${shown(value)}`
     yield `  offset ${offset} ${time} ${text}${headers === '' ? '' : ` headers {${headers}}`}`
   }
 }
