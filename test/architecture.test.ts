@@ -157,6 +157,16 @@ test('a broker loads the Kafka client only when a service needs it', () => {
   ])
 })
 
+test('a start loads the code for certificates that renew themselves only if a setting asks for them', () => {
+  const entries = ['cli/commands/start', 'cli/local-cluster/workers-port', 'embedded/embedded-cluster']
+  const loaded = loadedWith('src/server/served-broker.ts', ...entries.map(entry => `src/${entry}.ts`))
+  const lazy = /\/acme[/-]|sealed-key|certificate-manager|cluster-authority|challenge-port/
+  expect(loaded.filter(path => lazy.test(path))).toEqual([])
+  const importsJose = ({ imports }: SourceFile) =>
+    imports.some(({ specifier, isTypeOnly }) => !isTypeOnly && /^jose\b/.test(specifier))
+  expect(product.filter(file => loaded.includes(file.path) && importsJose(file))).toEqual([])
+})
+
 describe('a service', () => {
   const serviceOf = (path: string) => /^src\/services\/(?!api\/|exports\/)([^/]+)\//.exec(path)?.[1]
   const ofServices = product.filter(({ path }) => serviceOf(path))

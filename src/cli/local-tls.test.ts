@@ -25,6 +25,15 @@ test('every listener for clients gets TLS, whatever its name is', () => {
   })
 })
 
+test('with another source of certificates, the option only turns TLS on', () => {
+  const source = { 'loggerhead.certificate': 'cluster', 'loggerhead.certificates.passphrase': 'x' }
+  const config = loadConfig({ overrides: { ...folder, ...source } })
+  expect(tlsSettings(config)).toEqual({ 'listener.security.protocol.map': 'PLAINTEXT:SSL' })
+  const { logger, lines } = loggedLines()
+  logTrust({ host: 'localhost', port: 9092 }, config, { logger, isPretty: true })
+  expect(lines).toEqual([])
+})
+
 test('the brokers of a local cluster trust the same authority as the clients', () => {
   const plain = loadConfig({
     overrides: {

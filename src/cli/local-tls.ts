@@ -1,6 +1,7 @@
 /**
  * `loggerhead start --tls`: encrypts the listeners without any preparation. The certificates come from an
- * authority in the data folder. The log says how clients trust it.
+ * authority in the data folder. The log says how clients trust it. If `loggerhead.certificate` names another
+ * source, the option only turns TLS on.
  */
 
 import type { Clock } from '../base/clock.ts'
@@ -27,9 +28,9 @@ const secured: Record<SecurityProtocol, SecurityProtocol> = {
   SASL_SSL: 'SASL_SSL',
 }
 
-/** Returns where the certificates are. */
-export function localCertificatesOf(config: Config): LocalCertificates {
-  return localCertificatesIn(folderOf(config))
+/** Returns where the certificates are, or undefined if they have another source. */
+export function localCertificatesOf(config: Config): LocalCertificates | undefined {
+  return config.value('loggerhead.certificate') === 'file' ? localCertificatesIn(folderOf(config)) : undefined
 }
 
 /**
@@ -37,8 +38,8 @@ export function localCertificatesOf(config: Config): LocalCertificates {
  * brokers of the cluster also show them to each other.
  */
 export function tlsSettings(config: Config, hasLocalPeers = false): Record<string, string> {
-  const { authority, server } = localCertificatesOf(config)
-  const own = KEYSTORES.find(name => config.isGiven(name))
+  const local = localCertificatesOf(config)
+  const own = local && KEYSTORES.find(name => config.isGiven(name))
   if (own) {
     const hint = 'leave out one of the two'
     throw new UsageError(
@@ -48,7 +49,11 @@ export function tlsSettings(config: Config, hasLocalPeers = false): Record<strin
   const protocols = config.listeners.map(({ name, protocol }) => `${name}:${secured[protocol]}`)
   const controller = config.quorum?.listener
   if (controller)
-    protocols.push(`${controller.name}:${hasLocalPeers ? secured[controller.protocol] : controller.protocol}`)
+    protocols.push(
+      `${controller.name}:${hasLocalPeers && local ? secured[controller.protocol] : controller.protocol}`,
+    )
+  if (!local) return { 'listener.security.protocol.map': protocols.join(',') }
+  const { authority, server } = local
   const trust = `listener.name.${controller?.name.toLowerCase()}.ssl.truststore`
   return {
     'listener.security.protocol.map': protocols.join(','),
@@ -60,6 +65,7 @@ export function tlsSettings(config: Config, hasLocalPeers = false): Record<strin
 
 /** Makes the certificates. Looks every day whether they end soon, and then replaces them. */
 export async function keepCertificates(config: Config, clock: Clock, logger: Logger): Promise<void> {
+  if (!localCertificatesOf(config)) return
   const renew = () => renewLocalCertificates(folderOf(config), hostsOf(config), clock.wall())
   const renewLater = () => void clock.after(DAY_MS, renewAgain, 'certificates')
   const renewAgain = () => {
@@ -80,7 +86,8 @@ export function logTrust(
   config: Config,
   { logger, isPretty }: Pick<StartLog, 'logger' | 'isPretty'>,
 ): void {
-  const { authority } = localCertificatesOf(config)
+  const { authority } = localCertificatesOf(config) ?? {}
+  if (!authority) return
   const text = `clients connect with TLS, and trust ${authority}`
   if (!isPretty) {
     logger.info({ event: 'tls', authority }, text)

@@ -2,6 +2,7 @@
 
 import type { IssuedCertificate } from '../base/certificates/certificate.ts'
 import { type Config, loadConfig } from '../broker/settings/load.ts'
+import { NO_CHALLENGE_PORT } from '../broker/settings/security/certificate-settings.ts'
 import { allPorts, allSettings, closedPorts } from '../services/catalogue.ts'
 import {
   type BrokerOptions,
@@ -150,6 +151,7 @@ export function nodeConfigOf(options: ClusterOptions, node: NodeStart): Config {
     ...fixedKeyOf(options, ports.s3),
     ...options.extraConfig,
     ...settingTextsOf(options.config ?? {}),
+    ...(nodeId > 1 && options.config?.['loggerhead.certificate'] === 'acme' && NO_CHALLENGE_PORT),
     'node.id': nodeId,
     'log.dirs': `${dataDir ?? '/data'}/${nodeId}`,
     listeners: `${protocol}://localhost:${ports.clients},CONTROLLER://${peerHostOf(nodeId)}:${PEER_PORT}`,

@@ -18,6 +18,7 @@ import { bucketsOf, createBuckets, type S3Options, s3OptionsOf } from './buckets
 import { type Contents, LiveContents } from './contents.ts'
 import { requireFolderOfBroker } from './data-kind.ts'
 import type { LiveKeyValues } from './kv/key-values.ts'
+import { authorityOf, whenCertified } from './managed-certificates.ts'
 import { Nodes } from './nodes.ts'
 import { ResetGaps } from './reset/reset-gaps.ts'
 import { type ResetOptions, Resets } from './reset/resets.ts'
@@ -29,7 +30,7 @@ export interface EmbeddedBroker extends Contents {
   readonly address: string
   readonly port: number
   readonly listeners: readonly Address[]
-  /** The certificate that clients must trust, in the PEM format. Undefined without the option `tls`. */
+  /** The certificate that clients must trust, in the PEM format. Undefined without TLS, and with ACME. */
   readonly authority: string | undefined
   readonly clusterId: string
   /** The URL for health and metrics, such as `http://127.0.0.1:9644`. Undefined if they are not served. */
@@ -134,6 +135,7 @@ export async function startEmbeddedBroker(
   }
   const embedded: Embedded = new Embedded(served, nodes, actions, { authority: issued?.authority, gaps })
   try {
+    await whenCertified(context, world.clock)
     await createTopics(
       nodes,
       topics.filter(({ name }) => !embedded.topic(name)),
@@ -188,7 +190,6 @@ export class Embedded extends LiveContents implements EmbeddedBroker {
   readonly address: string
   readonly port: number
   readonly listeners: readonly Address[]
-  readonly authority: string | undefined
   readonly clusterId: string
   readonly httpAddress: string | undefined
   readonly kvAddress: string | undefined
@@ -200,6 +201,7 @@ export class Embedded extends LiveContents implements EmbeddedBroker {
   readonly s3Options: S3Options | undefined
   readonly env: Readonly<Record<string, string>>
   readonly faults: Faults
+  readonly #authority: string | undefined
   readonly #consoleUrl: string | undefined
   readonly #broker: Broker
   readonly #actions: Actions
@@ -210,7 +212,7 @@ export class Embedded extends LiveContents implements EmbeddedBroker {
     const { config } = broker.context
     this.address = formatAddress(first!)
     this.port = first!.port
-    this.authority = shared.authority
+    this.#authority = shared.authority
     this.httpAddress = http[0] && `${httpScheme(config)}://${formatAddress(http[0])}`
     this.#consoleUrl = http[0] && consoleUrlOf(http[0], config)
     const urlOf = (setting: string, [address]: readonly Address[] = []) => {
@@ -234,6 +236,10 @@ export class Embedded extends LiveContents implements EmbeddedBroker {
   }
 
   /** Node cannot bind an address synchronously, so this getter cannot open the port. */
+  get authority(): string | undefined {
+    return authorityOf(this.#broker.context, this.#authority)
+  }
+
   get schemaRegistry(): string {
     if (this.registryAddress !== undefined) return this.registryAddress
     throw new Error(

@@ -24,6 +24,7 @@ import {
 import { type Contents, LiveContents } from './contents.ts'
 import { findCluster } from './data-kind.ts'
 import { type Embedded, type EmbeddedBroker, envOf } from './embedded-broker.ts'
+import { whenCertified } from './managed-certificates.ts'
 import { nodeLogger } from './node-logger.ts'
 import { Nodes } from './nodes.ts'
 import { ResetGaps } from './reset/reset-gaps.ts'
@@ -61,7 +62,7 @@ export interface EmbeddedCluster extends Contents {
   readonly consoleUrl: string
   /** Environment variables for other processes, as in `broker.env`. They name the brokers that run. */
   readonly env: Readonly<Record<string, string>>
-  /** The certificate that clients must trust, in the PEM format. Undefined without the option `tls`. */
+  /** The certificate that clients must trust, in the PEM format. Undefined without TLS, and with ACME. */
   readonly authority: string | undefined
   /** Returns a broker, for example to inject faults. Throws if it does not run. */
   node(id: number): EmbeddedBroker
@@ -140,7 +141,7 @@ const CATCH_UP_MS_MAX = 60_000
 const POLL_MS = 5
 
 class LiveCluster extends LiveContents implements EmbeddedCluster {
-  readonly authority: string | undefined
+  authority: string | undefined
   readonly #clock: Clock
   readonly #peers: MemoryNetwork
   readonly #members: ReadonlyMap<number, ClusterNode>
@@ -157,7 +158,6 @@ class LiveCluster extends LiveContents implements EmbeddedCluster {
     const members = new Map<number, ClusterNode>()
     super(new Nodes(world, () => [...members.values()].flatMap(({ running }) => running ?? [])))
     const nodeIds = nodeIdsOf(options)
-    this.authority = issued?.authority
     this.#clock = clock
     this.#peers = new MemoryNetwork({ clock })
     this.#members = members
@@ -192,6 +192,8 @@ class LiveCluster extends LiveContents implements EmbeddedCluster {
   /** Starts all brokers, and creates the topics and buckets of the options that do not exist yet. */
   async open(): Promise<void> {
     await this.start()
+    for (const { running } of this.#members.values()) await whenCertified(running!.context, this.#clock)
+    this.authority = this.node(1).authority
     const missing = this.#topics.filter(({ name }) => !this.topic(name))
     await createTopics(this.nodes, missing)
     await createBuckets({ nodes: this.nodes, buckets: this.#buckets })

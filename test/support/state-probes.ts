@@ -357,8 +357,8 @@ export const PROBES: Record<(typeof STATE_KINDS)[number]['name'], Probe> = {
       return async () => (await client.request(Fetch, 11, next())).errorCode === 0
     },
   },
-  'members, id and feature level of the cluster': {
-    sources: ['record BROKER', 'record FEATURE_LEVEL', 'record CLUSTER_UUID'],
+  'members, id, feature level and certificates of the cluster': {
+    sources: ['record BROKER', 'record FEATURE_LEVEL', 'record CLUSTER_UUID', 'record CERTIFICATE'],
     async create({ client }) {
       const describe = async () => {
         const software = { clientSoftwareName: 'test', clientSoftwareVersion: '1' }

@@ -5,7 +5,7 @@ import { LOCAL_HOSTS } from '../../base/ip-address.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { World } from '../../base/world.ts'
 import type { PeerTls } from '../../cluster/links/peer-tls.ts'
-import { parseAuthorities } from '../../security/key-store/key-store.ts'
+import { type Identity, parseAuthorities } from '../../security/key-store/key-store.ts'
 import { KeyStoreError } from '../../security/key-store/key-store-error.ts'
 import type { EffectiveName, ValueOf } from '../settings/broker-settings.ts'
 import type { ListenerConfig } from '../settings/listeners.ts'
@@ -55,6 +55,8 @@ export class Certificates {
   readonly #options: CertificatesOptions
   readonly #config: Config
   readonly #hostsOfPorts = new Set<string>()
+  #lend: (() => void) | undefined
+  #borrowed: Identity | undefined
 
   /** Has no listeners, and only certificates from files. A broker needs `open`. */
   constructor(options: CertificatesOptions) {
@@ -127,6 +129,22 @@ export class Certificates {
     return tls
   }
 
+  /** Calls `send` with each managed certificate of the HTTP port, which the supervisor of workers serves. */
+  lend(send: (identity: Identity) => void): void {
+    const managed = this.#config.value('loggerhead.http.tls') ? this.#managedOf('http', true) : undefined
+    this.#lend = () => {
+      const identity = managed?.identity()
+      if (identity) send(identity)
+    }
+    this.#lend()
+  }
+
+  /** Uses the certificate that a worker lends. The supervisor has no metadata, and so no manager. */
+  borrow(identity: Identity): Promise<void> {
+    this.#borrowed = identity
+    return this.reread()
+  }
+
   /** Returns the check of the certificates that renew themselves. A broker without one is not ready. */
   health(): { name: string; ok: boolean; reason?: string }[] {
     if (!this.manager) return []
@@ -154,6 +172,7 @@ export class Certificates {
   /** Reads all certificates again, because a setting has changed. */
   async reread(): Promise<void> {
     for (const tls of [...this.byListener.values(), ...this.byPort.values()]) await tls.reread()
+    this.#lend?.()
   }
 
   /** Throws a `KeyStoreError` if a listener could not use the certificates in these settings. */
@@ -185,7 +204,8 @@ export class Certificates {
   #managedOf(listener: string, isEarly: boolean): ManagedCertificate | undefined {
     const { manager } = this
     const source = listener === 'acme' ? 'acme' : certificateSourceOf(this.#config, listener)
-    if (source === 'file' || !manager) return undefined
+    if (source === 'file') return undefined
+    if (!manager) return { identity: () => this.#borrowed }
     const needsStandIn = isEarly && !hasKeyStore(settingsOf(this.#config, listener, this.#config), listener)
     // Links have a key store only while they change over. Nodes that still use files accept nothing else.
     if (listener === this.#config.quorum?.listener.name && !needsStandIn) return { identity: () => undefined }
@@ -204,6 +224,9 @@ export class Certificates {
     const hosts = [
       ...allListenersOf(config).flatMap(listener => [...hostsOf(config, listener), listener.host]),
       ...this.#hostsOfPorts,
+      // A worker does not open the HTTP port itself.
+      config.value('loggerhead.http.host'),
+      ...config.value('loggerhead.http.names').filter(name => !name.startsWith('*')),
       ...config.value('loggerhead.certificates.names'),
       host?.machineName ?? '',
       ...LOCAL_HOSTS,

@@ -145,7 +145,7 @@ async function start(options: StartOptions, ownCommand: string): Promise<void> {
     })
     .finally(() => held.release())
   const { broker, http, ports } = served
-  if (isSupervised) answerSupervisor(served.monitor)
+  if (isSupervised) answerSupervisor(served.monitor, broker.context.certificates)
   const places: ReadyPlaces = { listeners: broker.listeners, http, ports, data: config.logDirs }
   // On a terminal, the text says all of this.
   const fields = isPretty ? {} : { ...readyFields(places), state: kafkaState(config.nodeId) }

@@ -6,6 +6,7 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
+import { connect } from 'node:tls'
 import { fileURLToPath } from 'node:url'
 import { afterAll, expect, test } from 'vitest'
 import { runCommand } from '../../../test/support/command-line.ts'
@@ -271,4 +272,24 @@ test('workers share a host and a port for metrics, and one can go after it was r
   expect((await again('consume orders --exit')).lines.toSorted()).toEqual(['to 0', 'to 1', 'to 2'])
   expect(await again('cluster health -e')).toMatchObject({ code: 0, notes: [] })
   await stop(two)
+})
+
+test("workers and their common HTTP port show certificates of the cluster's authority", async () => {
+  const settings = ['certificate=cluster', 'certificates.passphrase=x', 'http.tls=true', 'http.names=a.test']
+  const command = new Command(
+    ...['--workers', '2', '--tls', '--port', '0', '--http-port', '0', '--data', join(folder, 'certified')],
+    ...settings.flatMap(one => ['--set', `loggerhead.${one}`]),
+  )
+  const { listeners, http } = await command.find('ready')
+  const describe = async ({ host, port }: { host: string; port: number }) => {
+    const socket = connect({ host, port, rejectUnauthorized: false })
+    await once(socket, 'secureConnect')
+    const { issuer, subjectAltName } = socket.getPeerX509Certificate()!
+    socket.destroy()
+    return `${issuer} ${subjectAltName}`
+  }
+  for (const address of [...listeners!, ...http!])
+    await expect.poll(() => describe(address)).toMatch(/^CN=Loggerhead cluster .*DNS:a\.test/)
+  command.child.kill('SIGTERM')
+  expect(await command.exit).toEqual([0, null])
 })

@@ -12,8 +12,12 @@ import type { Logger } from '../../base/logger.ts'
 import { startOwnCommand } from '../../base/node/child-program.ts'
 import { NodeClock } from '../../base/node/node-clock.ts'
 import { nodeWorld } from '../../base/node/node-world.ts'
+import { Subscribers } from '../../base/subscribers.ts'
 import type { World } from '../../base/world.ts'
 import type { Config } from '../../broker/settings/load.ts'
+import { NO_CHALLENGE_PORT } from '../../broker/settings/security/certificate-settings.ts'
+import { usesSource } from '../../broker/settings/security/certificate-sources.ts'
+import type { Identity } from '../../security/key-store/key-store.ts'
 import { allPorts } from '../../services/catalogue.ts'
 import { consoleUrlOf } from '../../services/endpoints.ts'
 import { Outages } from '../../services/outages.ts'
@@ -81,7 +85,7 @@ export async function startCluster(
   const outages: Outages = new Outages(world.clock, () =>
     nodeIds.map(nodeId => supervisor.controlled(nodeId)),
   )
-  const { config, log, startNode, channels } = await prepare(options, lineup, world, outages)
+  const { config, log, startNode, ...ofWorkers } = await prepare(options, lineup, world, outages)
   const { logger, held } = log
   const { disk, clock } = world
   const folder = disk.absolute(config.logDirs[0]!)
@@ -89,7 +93,7 @@ export async function startCluster(
   const port =
     workers === undefined
       ? undefined
-      : await (await import('./workers-port.ts')).openWorkersPort(world, config, logger, channels)
+      : await (await import('./workers-port.ts')).openWorkersPort(world, config, logger, ofWorkers)
   lifecycle.serve(world, folder)
   // Without its folder, `loggerhead stop` could not find this process, which would start nodes for ever.
   const lost = Promise.withResolvers<Refusal>()
@@ -164,6 +168,7 @@ async function prepare(options: ClusterOptions, lineup: Lineup, world: World, ou
   const env = needsSecret ? { LOGGERHEAD_CLUSTER_SECRET: identity.secret } : {}
   const replaced = await replaceTakenPorts(numbersOf(count), { ...world, config, logger })
   const channels = new Map<number, WorkerChannel>()
+  const onIdentity = new Subscribers<[Identity]>()
   const startNode = (nodeId: number, reports: NodeReports): NodeProcess => {
     const number = nodeId - firstId + 1
     const settings = {
@@ -171,6 +176,7 @@ async function prepare(options: ClusterOptions, lineup: Lineup, world: World, ou
       ...lineup.dependentSettings(number, config, identity),
       ...replaced,
       ...tls,
+      ...(number > 1 && usesSource(config, 'acme') && NO_CHALLENGE_PORT),
       // The supervisor has this port; see `workers-port`.
       ...(kind === 'workers' && { 'loggerhead.http.port': -1 }),
     }
@@ -184,6 +190,7 @@ async function prepare(options: ClusterOptions, lineup: Lineup, world: World, ou
         const message = received as NodePlaces | WorkerMessage | OutageQuestion
         if (!('type' in message)) reports.ready(message)
         else if (message.type === 'outages') void answerNode(outages, message).then(program.send)
+        else if (message.type === 'identity') onIdentity.notify(message.identity)
         else channel.receive(message)
       },
     })
@@ -191,7 +198,7 @@ async function prepare(options: ClusterOptions, lineup: Lineup, world: World, ou
     void program.ended.then(() => channel.close())
     return program
   }
-  return { config, log, startNode, channels }
+  return { config, log, startNode, channels, onIdentity }
 }
 
 function numbersOf(count: number): number[] {

@@ -7,6 +7,8 @@
 import type { Clock } from '../../base/clock.ts'
 import type { HttpHandler, HttpRequest, HttpResponse } from '../../base/http.ts'
 import { NO_BODY, responseTo } from '../../base/http-exchange.ts'
+import type { Certificates } from '../../broker/certificates/certificates.ts'
+import type { Identity } from '../../security/key-store/key-store.ts'
 import type { ProxyMessage, WorkerProxy } from './worker-proxy.ts'
 
 /** A response of a worker. */
@@ -25,6 +27,7 @@ export interface Question extends Pick<HttpRequest, 'method' | 'url' | 'clientHo
 /** A message of a worker. The first one says that it listens. */
 export type WorkerMessage =
   | { readonly type: 'listens' }
+  | { readonly type: 'identity'; readonly identity: Identity }
   | ProxyMessage
   | ({ readonly type: 'answer'; readonly id: number } & Answer)
 
@@ -32,7 +35,7 @@ export type WorkerMessage =
 const PATIENCE_MS = 5_000
 
 /** Lets this process answer its supervisor. */
-export function answerSupervisor(handler: HttpHandler): void {
+export function answerSupervisor(handler: HttpHandler, certificates: Pick<Certificates, 'lend'>): void {
   // The supervisor may close the channel at any moment.
   const send = (message: WorkerMessage) => process.connected && process.send?.(message, () => {})
   let proxy: Promise<WorkerProxy> | undefined
@@ -49,6 +52,7 @@ export function answerSupervisor(handler: HttpHandler): void {
     send({ type: 'answer', id, status, headers, body: String(body) })
   })
   send({ type: 'listens' })
+  certificates.lend(identity => send({ type: 'identity', identity }))
 }
 
 /** The supervisor's end of the channel to one process. */
@@ -86,7 +90,7 @@ export class WorkerChannel {
     return this.#listens ? this.#proxy.forward(request) : undefined
   }
 
-  receive(message: WorkerMessage): void {
+  receive(message: Exclude<WorkerMessage, { type: 'identity' }>): void {
     if (message.type === 'listens') this.#listens = true
     else if (message.type === 'proxy') this.#proxy?.receive(message)
     else this.#waiting.get(message.id)?.(message)

@@ -10,9 +10,11 @@
  */
 import type { HttpHandler, HttpRequest, HttpResponse } from '../../base/http.ts'
 import type { Logger } from '../../base/logger.ts'
+import type { Subscribers } from '../../base/subscribers.ts'
 import type { World } from '../../base/world.ts'
 import { Certificates } from '../../broker/certificates/certificates.ts'
 import type { Config } from '../../broker/settings/load.ts'
+import type { Identity } from '../../security/key-store/key-store.ts'
 import { hostNamesOf } from '../../server/cross-site.ts'
 import { isMonitoringPath, openHealthPort } from '../../server/health-port.ts'
 import type { OpenPort } from '../../server/port.ts'
@@ -22,12 +24,12 @@ import type { Answer, WorkerChannel } from './worker-channel.ts'
 /** The channel to the newest process of each worker, by `node.id`. */
 type Channels = ReadonlyMap<number, Pick<WorkerChannel, 'ask' | 'forward'>>
 
-/** Opens `loggerhead.http.port`. */
+/** Opens `loggerhead.http.port`. `onIdentity` has the certificates that the workers lend to it. */
 export function openWorkersPort(
   world: World,
   config: Config,
   logger: Logger,
-  channels: Channels,
+  { channels, onIdentity }: { channels: Channels; onIdentity: Subscribers<[Identity]> },
 ): Promise<OpenPort> {
   const routes = workerRoutes(channels)
   // The port has a limit of its own, and this process has no other clients.
@@ -35,6 +37,7 @@ export function openWorkersPort(
   const limiter = { admitFromReserve: admit, admitTo: () => admit }
   const hostNames = hostNamesOf(config, [])
   const certificates = new Certificates({ ...world, config, logger })
+  onIdentity.subscribe(identity => void certificates.borrow(identity))
   return openHealthPort(
     { ...world, config, logger, limiter, certificates, hostNames, metrics: routes },
     routes,

@@ -62,5 +62,5 @@ export const STATE_KINDS = [
   kind('deleted buckets of the options', createBuckets, createBuckets),
   kind('connections and fetch sessions', KEPT, KEPT),
   kind('counters of metrics, producer ids and revisions', KEPT, KEPT),
-  kind('members, id and feature level of the cluster', KEPT, KEPT),
+  kind('members, id, feature level and certificates of the cluster', KEPT, KEPT),
 ] as const
