@@ -309,7 +309,7 @@ const READ_AT_START = ['sasl.enabled.mechanisms', 'sasl.jaas.config']
 export function requireDynamic(settings: SettingsInForce, wanted: Settings, isForOneBroker: boolean): void {
   const names = [...wanted.keys()]
   refuseAll(
-    names.filter(name => settings.config.table.has(name) && !isDynamic(name)),
+    names.filter(name => (settings.config.table.has(name) && !isDynamic(name)) || isOfCertificates(name)),
     'Cannot update these configs dynamically',
   )
   refuseAll(
@@ -329,6 +329,11 @@ export function requireDynamic(settings: SettingsInForce, wanted: Settings, isFo
   requireApplicable(settings, wanted)
   const changed = isForOneBroker ? settings.withOwn(wanted) : settings.withShared(wanted)
   for (const problem of findTierDefaultProblems(changed)) refuse(problem)
+}
+
+/** These settings run a program and protect keys, so they are also refused with the prefix of a listener. */
+function isOfCertificates(name: string): boolean {
+  return /^loggerhead\.(?:acme|certificate)/.test(findMeantSetting(name)?.name ?? '')
 }
 
 function isOnlyForOneBroker(name: string): boolean {
