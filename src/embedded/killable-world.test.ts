@@ -1,5 +1,6 @@
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { temporaryFolder } from '../../test/support/live-broker.ts'
+import { NameServer } from '../../test/support/name-server.ts'
 import { readIfExists } from '../base/disk.ts'
 import { MemoryDisk } from '../base/memory-disk.ts'
 import { nodeWorld } from '../base/node/node-world.ts'
@@ -113,4 +114,19 @@ test('a connection that asks for TLS gets it', async () => {
   const tls = { context: () => ({ versions, authorities: '' }), checksName: true }
   const connecting = network.connect(plain.address, () => silent, undefined, tls)
   await expect(connecting.finally(() => plain.close())).rejects.toMatchObject({ problem: 'no-tls' })
+})
+
+test('a killed process closes its DNS records, which ends their programs and questions', async () => {
+  const server = await NameServer.open()
+  onTestFinished(() => server.close())
+  const real = nodeWorld()
+  const dns = await real.openDns!({ command: 'unused', servers: [server.address] }, real.clock)
+  const world = new KillableWorld({ ...real, openDns: async () => dns })
+  const { seen, settles } = witness()
+  const record = { name: '_acme-challenge.example.test', value: 'value' }
+  settles('wait', (await world.openDns!({ command: '', servers: [] }, world.clock)).whenVisible(record))
+  await world.kill()
+  await expect(dns.present(record)).rejects.toThrow('cancelled')
+  await wait(5)
+  expect([seen, real.clock.timers]).toEqual([[], 0])
 })

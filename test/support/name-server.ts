@@ -1,4 +1,4 @@
-/** A name server on UDP (RFC 1035) that answers questions for a few types of records, slowly or not at all. */
+/** A name server on UDP (RFC 1035) that knows a few types of records, and answers slowly or not at all. */
 import { createSocket, type Socket } from 'node:dgram'
 import { once } from 'node:events'
 import { isIPv4 } from 'node:net'

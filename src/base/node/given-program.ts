@@ -1,6 +1,5 @@
 /** Runs a program that the user has named, as a shell would. */
 import { spawn as spawnExecutable } from 'node:child_process'
-import { addAbortListener } from 'node:events'
 import { createRequire } from 'node:module'
 import { constants } from 'node:os'
 
@@ -73,16 +72,17 @@ export async function runQuietly(
       // The program has not started, or has ended with all its children.
     }
   }
-  const listening = addAbortListener(signal, () => {
+  const abort = () => {
     kill()
     fail(signal.reason.message)
-  })
+  }
+  signal.addEventListener('abort', abort)
   child.once('error', error => fail(error.message))
   // A child that outlives the program keeps the pipe open, and would delay the event `close`.
   child.once('exit', code => (code === 0 ? resolve() : kill()))
   child.once('close', (code, killer) => fail(killer ? `signal ${killer}` : `exit status ${code}`))
   return promise.finally(() => {
-    listening[Symbol.dispose]()
+    signal.removeEventListener('abort', abort)
     child.stderr?.destroy()
   })
 }

@@ -6,8 +6,6 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { temporaryFolder } from '../../../../test/support/live-broker.ts'
 import { ManualClock } from '../../../../test/support/manual-clock.ts'
 import { NameServer } from '../../../../test/support/name-server.ts'
-import { KillableWorld } from '../../../embedded/killable-world.ts'
-import { nodeWorld } from '../node-world.ts'
 import { NodeDns } from './node-dns.ts'
 
 const NAME = '_acme-challenge.a.kafka.example.test'
@@ -99,15 +97,6 @@ describe.skipIf(process.platform !== 'linux')('the command', () => {
     const ended = await started()
     dns.close()
     await Promise.all([failed, ended(), expect(dns.cleanUp(record)).rejects.toThrow('cancelled')])
-  })
-
-  test('is killed with an embedded broker', async () => {
-    const { command, started } = await hanging()
-    const world = new KillableWorld(nodeWorld())
-    void (await world.openDns!({ command, servers: [] }, world.clock)).present(record)
-    const ended = await started()
-    await world.kill()
-    await ended()
   })
 })
 

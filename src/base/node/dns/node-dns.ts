@@ -95,7 +95,7 @@ export class NodeDns implements DnsRecords {
     })
   }
 
-  /** Says which server lacks a record. Each round finds the zone again, because a CNAME may be a wildcard's. */
+  /** Says which server lacks a record. Each round finds the zone again, because a wildcard may mislead. */
   async #findProblem({ name, value }: DnsRecord, signal: AbortSignal): Promise<string | undefined> {
     const { servers: given, resolvers, addressesOf } = this.#options
     const ask = async (type: Type, about: string, server?: string) =>

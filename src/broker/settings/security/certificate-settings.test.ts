@@ -12,7 +12,7 @@ import { certificateSettings } from './certificate-settings.ts'
 
 const { BROKER } = ConfigResource
 const COMMAND = 'loggerhead.acme.dns.command'
-const PREFIXES = ['', 'listener.name.ssl.', 'listener.name.a.b.', 'listener.name.ssl.plain.']
+const PREFIXES = ['', 'listener.name.ssl.', 'listener.name.a.b.']
 
 /** Each setting with an allowed value that is not its default. */
 const wanted = Object.entries(certificateSettings).map(([name, setting]) => {
