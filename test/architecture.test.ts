@@ -162,9 +162,8 @@ test('a start loads the code for certificates that renew themselves only if a se
   const loaded = loadedWith('src/server/served-broker.ts', ...entries.map(entry => `src/${entry}.ts`))
   const lazy = /\/acme[/-]|sealed-key|certificate-manager|cluster-authority|challenge-port/
   expect(loaded.filter(path => lazy.test(path))).toEqual([])
-  const importsJose = ({ imports }: SourceFile) =>
-    imports.some(({ specifier, isTypeOnly }) => !isTypeOnly && /^jose\b/.test(specifier))
-  expect(product.filter(file => loaded.includes(file.path) && importsJose(file))).toEqual([])
+  const withJose = product.filter(({ text }) => /^import (?!type)[^']*'jose\b/m.test(text))
+  expect(withJose.map(({ path }) => path).filter(path => loaded.includes(path))).toEqual([])
 })
 
 describe('a service', () => {
