@@ -95,7 +95,7 @@ export class MemberList {
   /** Returns at most `count` random members that are present, and that `isWanted` accepts. */
   pick(count: number, isWanted: (nodeId: number) => boolean): number[] {
     const picked: number[] = []
-    const start = this.#options.random.below(this.size)
+    const start = this.#options.random.below(Math.max(1, this.size))
     for (let step = 0; step < this.size && picked.length < count; step++) {
       const nodeId = this.#order[(start + step) % this.size]!
       if (isPresent(this.#others.get(nodeId)!) && isWanted(nodeId)) picked.push(nodeId)
