@@ -71,6 +71,7 @@ const faults: Readonly<Record<string, Fault>> = {
   SubscriptionLosesRecords: { after: 1, metrics: { loggerhead_push_lost_records_total: ['0', '0+1'] } },
   BucketEventsLate: { after: 5, metrics: { loggerhead_s3_events_delay_seconds: ['0', '90'] } },
   SchemasNotWritable: { after: 5, metrics: { loggerhead_schemas_writable: ['1', '0'] } },
+  CertificateNotRenewed: { after: 15, metrics: { loggerhead_tls_certificate_problem: ['0', '1'] } },
   LimitReached: { after: 1, metrics: { loggerhead_limit_hits_total: ['0', '0+1'] } },
 }
 

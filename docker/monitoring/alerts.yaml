@@ -183,6 +183,15 @@ groups:
           summary: The schema registry takes no writes.
           description: The log event schemas-not-writable has the remedy. Producers with a new schema fail until then.
 
+      # No number of days fits here, because such a certificate may last only for one.
+      - alert: CertificateNotRenewed
+        expr: max by (job, source, problem) (loggerhead_tls_certificate_problem) == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: The certificate from {{ $labels.source }} is {{ $labels.problem }}.
+          description: loggerhead certificate list says why. Clients cannot connect by a name without a valid certificate.
+
       # A machine that is busy for a moment also reaches loggerhead.request.block.ms, which harms nobody.
       - alert: LimitReached
         expr: >-

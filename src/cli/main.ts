@@ -54,6 +54,7 @@ const verbs: Record<string, Verb> = {
   quota: { group: 'cluster', load: () => import('./commands/quota.ts') },
   user: { group: 'cluster', load: () => import('./commands/user.ts') },
   acl: { group: 'cluster', load: () => import('./commands/acl.ts') },
+  certificate: { group: 'cluster', load: () => import('./commands/certificate.ts') },
   backup: { group: 'folders', load: () => import('./commands/backup.ts') },
   check: { group: 'folders', load: () => import('./commands/check.ts') },
   repair: { group: 'folders', load: () => import('./commands/repair.ts') },

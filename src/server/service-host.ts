@@ -82,6 +82,7 @@ export function serviceHostOf(
         timeoutMs,
       ),
     leaderLog: (topic, partition) => leaderLogOf(context.cluster.partitions.require(topic, partition)),
+    changeCertificates: command => context.certificates.run(command),
     kv: () => context.store.node(),
   }
 }

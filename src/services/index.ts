@@ -2,6 +2,7 @@
  * The list of all services. Settings, documentation, ports, internal topics and `reset()` follow from it.
  */
 import { eventBus } from './bus/definition.ts'
+import { certificates } from './certificates/definition.ts'
 import { webConsole } from './console/definition.ts'
 import { etcd } from './etcd/definition.ts'
 import { files } from './files/definition.ts'
@@ -18,4 +19,5 @@ export const SERVICES = [
   objectStore,
   volumes,
   files,
+  certificates,
 ] as const satisfies readonly ServiceDefinition[]

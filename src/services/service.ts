@@ -17,6 +17,7 @@ import type { Address, Network } from '../base/network.ts'
 import type { Thread } from '../base/threads/thread.ts'
 import type { World } from '../base/world.ts'
 import type { BlobLogs, BlobMachine, Leadership } from '../blob-log/blob-log.ts'
+import type { CertificateCommand } from '../broker/certificates/certificate-status.ts'
 import type { AppliedFault } from '../broker/context.ts'
 import type { Insight } from '../broker/insight/insight.ts'
 import type { InternalTopic, StateMachine } from '../broker/internal-topics/internal-topic.ts'
@@ -246,6 +247,8 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
   blobLogs<Machine extends BlobMachine>(): Promise<BlobLogs<Machine>>
   /** Returns the log of a partition. It checks no rights, and throws unless this broker leads it. */
   leaderLog(topic: string, partition: number): LeaderLog
+  /** Renews or rotates certificates. It checks no rights. Rejects with a `KafkaError` that says why not. */
+  changeCertificates(command: CertificateCommand): Promise<void>
   /** Returns the log in the definition's `sharedTopic`. This does not create the topic. */
   sharedLog(): Promise<SharedLog>
   /** Returns a file of the console's page; see `World.readAsset`. */

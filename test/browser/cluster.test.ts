@@ -12,6 +12,7 @@ test('an operator moves a partition, elects its leader, sets a value, and sees a
   const replicas = [leader === 1 ? 2 : 1, leader]
   const page = await site.open(cluster.node(1), 'cluster')
   await page.getByText('Every broker sees every other one.').waitFor()
+  expect(await page.getByRole('table', { name: 'Certificates' }).count()).toBe(0)
 
   await page.getByRole('button', { name: 'Move partition' }).click()
   await page.getByLabel('Topic').fill('orders')
@@ -57,4 +58,23 @@ test('saving the empty field of a secret does not erase it', async ({ site }) =>
   await page.getByRole('button', { name: 'Edit ssl.key.password' }).click()
   await page.getByRole('button', { name: 'Save' }).click()
   expect(await page.locator('dialog input:invalid').count()).toBe(1)
+})
+
+test('a broker with TLS shows its certificates, and why one is missing', async ({ site }) => {
+  const extraConfig = {
+    listeners: 'PLAINTEXT://localhost:0,SSL://localhost:0,PUBLIC://localhost:0',
+    'listener.security.protocol.map': 'PLAINTEXT:PLAINTEXT,SSL:SSL,PUBLIC:SSL',
+    'listener.name.ssl.loggerhead.certificate': 'cluster',
+    'listener.name.public.loggerhead.certificate': 'acme',
+    'loggerhead.certificates.passphrase': 'a long and random passphrase',
+    'loggerhead.acme.directory': 'https://localhost:1/directory',
+    'loggerhead.acme.terms.accepted': true,
+    'loggerhead.acme.http.port': 0,
+  }
+  const page = await site.open(await site.broker({ extraConfig }), 'cluster')
+  const table = page.getByRole('table', { name: 'Certificates' })
+  await table.getByRole('row', { name: /cluster SSL [\d :-]+ –$/ }).waitFor()
+  await table.getByRole('row', { name: /acme PUBLIC.* Missing – no listener advertises/ }).waitFor()
+  await expectAccessible(page)
+  await expectFitsPhone(page)
 })

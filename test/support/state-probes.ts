@@ -240,7 +240,8 @@ export const PROBES: Record<(typeof STATE_KINDS)[number]['name'], Probe> = {
   },
   'counters of metrics, producer ids and revisions': {
     // The console stores nothing. It shows counters, and histories that a reset keeps like them.
-    sources: ['record PRODUCER_IDS', 'service console'],
+    // The API for certificates stores nothing either.
+    sources: ['record PRODUCER_IDS', 'service console', 'service certificates'],
     async create({ broker, client, headers }) {
       const countLogins = async () => (await broker.metrics()).match(/^loggerhead_logins_total.* [1-9]/m)
       const producerId = await takeProducerId(client)

@@ -113,8 +113,23 @@ export class CertificateManager {
     if (command !== 'renew') this.#requireAuthority()
     if (command === 'switch' && !this.authorities().some(({ role }) => role === 'next'))
       throw new KafkaError('INVALID_REQUEST', 'no rotation has begun: run loggerhead certificate rotate')
-    await cluster.peers.callController(PeerMethod.CHANGE_CERTIFICATES, Buffer.from(command), CALL_MS)
+    if (command !== 'renew' || this.acme)
+      await cluster.peers
+        .callController(PeerMethod.CHANGE_CERTIFICATES, Buffer.from(command), CALL_MS)
+        .catch(error => {
+          if (!(error instanceof KafkaError)) throw error
+          // Only the code of an error travels between brokers.
+          const reason = error.detail ?? 'try again, and check that it has the same settings for certificates'
+          throw new KafkaError(error.error, `the request to the controller has failed: ${reason}`)
+        })
     await this.#follow(command === 'renew')
+  }
+
+  /** Whether clients must learn the next authority, so that only an operator lets it sign. */
+  get waitsForSwitch(): boolean {
+    return (
+      usesSource(this.#options.config, 'cluster') && this.authorities().some(({ role }) => role === 'next')
+    )
   }
 
   status(): CertificateStatus[] {
@@ -165,7 +180,8 @@ export class CertificateManager {
   }
 
   async #serve(command: CertificateCommand): Promise<void> {
-    if (command === 'renew') await this.acme?.renew()
+    if (command === 'renew' && !this.acme) throw new KafkaError('INVALID_REQUEST')
+    if (command === 'renew') await this.acme!.renew()
     else if (command === 'rotate') await this.#requireAuthority().beginRotation()
     else await this.#requireAuthority().switchOver()
   }
@@ -260,7 +276,9 @@ export class CertificateManager {
     // This broker may be unable to unseal the newest certificate.
     const isStale = identity !== undefined && this.#problems.follow !== undefined
     const overdue = isStale || (certificate !== undefined && isOverdue(certificate, now))
-    const isWaiting = order?.isRunning ? 'the order is under way' : WAITS_FOR_CONTROLLER
+    const nextAt = attempt && !order?.isRunning ? attempt.at + attempt.waitMs : 0
+    const idle = nextAt > now ? WAITS_BETWEEN_ORDERS : WAITS_FOR_CONTROLLER
+    const isWaiting = order?.isRunning ? 'the order is under way' : idle
     const reasonOf = (name: string, at: number) =>
       at < ACME_NAMES_MAX ? (refused[name] ?? 'it is not ordered yet') : TOO_MANY_NAMES
     const leftOut = names.flatMap((name, at) =>
@@ -277,15 +295,13 @@ export class CertificateManager {
       isOverdue: overdue,
       problem: this.#obstacle ?? lack ?? failure ?? (!identity || overdue ? isWaiting : undefined),
       leftOut: Object.fromEntries(leftOut),
-      retryAt: failure && attempt ? attempt.at + attempt.waitMs : undefined,
+      retryAt: isWanting && nextAt > now ? nextAt : undefined,
       failedOrders: failures,
     }
   }
 
   #authorityStatus({ identity, renewAt }: ClusterAuthority): CertificateStatus {
-    const waitsForOperator =
-      usesSource(this.#options.config, 'cluster') && this.authorities().some(({ role }) => role === 'next')
-    const reason = identity ? (waitsForOperator ? WAITS_FOR_SWITCH : undefined) : WAITS_FOR_CONTROLLER
+    const reason = identity ? (this.waitsForSwitch ? WAITS_FOR_SWITCH : undefined) : WAITS_FOR_CONTROLLER
     return {
       source: 'cluster',
       chain: identity?.certificate,
@@ -301,6 +317,7 @@ export class CertificateManager {
 }
 
 const WAITS_FOR_CONTROLLER = 'it waits for the controller, which needs the same settings for certificates'
+const WAITS_BETWEEN_ORDERS = 'it waits between two orders, to stay within the limits of the authority'
 const WAITS_FOR_SWITCH =
   'the authority has a successor: let clients trust the output of loggerhead certificate authority, then run loggerhead certificate rotate --switch'
 const NO_NAMES = 'no listener advertises a domain name: set advertised.listeners or loggerhead.acme.names'

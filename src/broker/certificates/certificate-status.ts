@@ -12,7 +12,7 @@ export interface CertificateStatus {
   readonly problem: string | undefined
   /** The names that the certificate should have but lacks, each with the reason. */
   readonly leftOut: Readonly<Record<string, string>>
-  /** The earliest time of the next attempt, after one has failed. */
+  /** The earliest time of the next attempt, if a needed one must wait. */
   readonly retryAt: number | undefined
   /** Number of failed orders in the life of the cluster. */
   readonly failedOrders: number

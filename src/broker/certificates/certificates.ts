@@ -5,6 +5,7 @@ import { LOCAL_HOSTS } from '../../base/ip-address.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { World } from '../../base/world.ts'
 import type { PeerTls } from '../../cluster/links/peer-tls.ts'
+import { KafkaError } from '../../protocol/errors.ts'
 import { type Identity, parseAuthorities } from '../../security/key-store/key-store.ts'
 import { KeyStoreError } from '../../security/key-store/key-store-error.ts'
 import type { EffectiveName, ValueOf } from '../settings/broker-settings.ts'
@@ -19,6 +20,7 @@ import {
   usesSource,
 } from '../settings/security/certificate-sources.ts'
 import type { CertificateManager, ManagedNode } from './certificate-manager.ts'
+import type { CertificateCommand } from './certificate-status.ts'
 import { type ListenerSettings, ListenerTls, type ManagedCertificate, readStore } from './listener-tls.ts'
 
 export interface CertificatesOptions
@@ -169,6 +171,13 @@ export class Certificates {
     await this.manager?.start(node)
   }
 
+  /** Carries out the request of an operator. Rejects with a `KafkaError` that says why it cannot. */
+  async run(command: CertificateCommand): Promise<void> {
+    if (this.manager) return this.manager.run(command)
+    const text = 'no certificate renews itself here: replace the files, or set loggerhead.certificate'
+    throw new KafkaError('INVALID_REQUEST', text)
+  }
+
   /** Reads all certificates again, because a setting has changed. */
   async reread(): Promise<void> {
     for (const tls of [...this.byListener.values(), ...this.byPort.values()]) await tls.reread()
@@ -205,12 +214,14 @@ export class Certificates {
     const { manager } = this
     const source = listener === 'acme' ? 'acme' : certificateSourceOf(this.#config, listener)
     if (source === 'file') return undefined
-    if (!manager) return { identity: () => this.#borrowed }
+    if (!manager) return { source, identity: () => this.#borrowed }
     const needsStandIn = isEarly && !hasKeyStore(settingsOf(this.#config, listener, this.#config), listener)
     // Links have a key store only while they change over. Nodes that still use files accept nothing else.
-    if (listener === this.#config.quorum?.listener.name && !needsStandIn) return { identity: () => undefined }
+    if (listener === this.#config.quorum?.listener.name && !needsStandIn)
+      return { source, identity: () => undefined }
     const answers = source === 'acme' && this.#config.value('loggerhead.acme.challenge') === 'tls-alpn-01'
     return {
+      source,
       identity: () =>
         (source === 'acme' ? manager.acme : manager.authority)?.identity ??
         (needsStandIn ? manager.standIn : undefined),

@@ -61,6 +61,7 @@ export interface ListenerTlsOptions {
 
 /** The source of a certificate that renews itself. */
 export interface ManagedCertificate extends Pick<TlsServer, 'answerChallenge'> {
+  readonly source: 'acme' | 'cluster'
   readonly identity: () => Identity | undefined
 }
 
@@ -124,6 +125,16 @@ export class ListenerTls implements TlsServer {
   /** Time in milliseconds at which the certificate ends. Undefined before the first one. */
   get endsAt(): number | undefined {
     return this.#loaded.identity?.endsAt
+  }
+
+  /** The certificate in use, for operators. */
+  get status() {
+    const source = this.#options.managed?.source ?? ('file' as const)
+    return {
+      source,
+      chain: this.#loaded.identity?.certificate,
+      problem: this.#problem || this.#warned || undefined,
+    }
   }
 
   get answerChallenge(): TlsServer['answerChallenge'] {

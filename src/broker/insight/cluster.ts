@@ -5,11 +5,12 @@ import type { Status } from '../../cluster/gossip/message.ts'
 import { drainedOf } from '../../cluster/metadata/metadata.ts'
 import { PlacedBy } from '../../cluster/metadata/metadata-records.ts'
 import { membersOf } from '../handlers/describe-cluster.ts'
+import { certificateRows } from './certificates.ts'
 import type { Parts } from './view.ts'
 
 const MOVES_MAX = 100
 
-export function member({ context: { cluster, directories, space } }: Parts) {
+export function member({ context: { cluster, directories, space, certificates } }: Parts) {
   const logDirs = directories.map(directory => ({
     path: directory.root,
     isOffline: directory.isOffline,
@@ -31,6 +32,7 @@ export function member({ context: { cluster, directories, space } }: Parts) {
     isController: cluster.isController,
     leaders,
     logDirs,
+    certificates: certificateRows(certificates),
     busyShare: cluster.quorum?.gossip.loadOf(cluster.nodeId)?.busyShare ?? null,
     // A healthy cluster has no entry, so the answers of all brokers together do not grow with its square.
     doubts: membersOf(cluster, false)

@@ -5,6 +5,7 @@
  * change needs a new name.
  */
 
+import { certificates } from './certificates.ts'
 import { clients } from './clients.ts'
 import { balancer, layout, member } from './cluster.ts'
 import { addFault, faultChoices, faults, removeFaults } from './faults.ts'
@@ -47,6 +48,7 @@ export const VIEWS = {
   engines,
   watchers,
   balancer,
+  certificates,
   clients,
   decision,
   layout,

@@ -20,10 +20,10 @@ import type { Authorizer } from '../../security/authorizer.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { ProducerLimit } from '../../storage/log/producers/producer-limit.ts'
 import type { TailCache } from '../../storage/log/tail-cache.ts'
-import type { ListenerTls } from '../certificates/listener-tls.ts'
 import type { ConnectionLimiter } from '../connections/connection-limiter.ts'
 import type { ResponseMemory } from '../connections/response-memory.ts'
 import type { Server } from '../connections/server.ts'
+import type { BrokerContext } from '../context.ts'
 import type { FetchSessions } from '../fetching/fetch-sessions.ts'
 import type { StateEngines } from '../groups/state-engines.ts'
 import type { Housekeeping } from '../housekeeping.ts'
@@ -39,6 +39,7 @@ import type { Config } from '../settings/load.ts'
 import type { Sharing } from '../sharing/open-sharing.ts'
 import type { ClientTelemetry } from '../telemetry/client-telemetry.ts'
 import { registerAccessMetrics } from './access-metrics.ts'
+import { registerCertificateMetrics } from './certificate-metrics.ts'
 import { registerEngineMetrics } from './engine-metrics.ts'
 import { registerExporterMetrics } from './exporter-metrics.ts'
 import { type RebalanceTimes, registerGroupMetrics } from './group-metrics.ts'
@@ -55,7 +56,7 @@ import { registerStoreMetrics } from './store-metrics.ts'
 import { registerTelemetryMetrics } from './telemetry-metrics.ts'
 
 /** The parts of the broker that the metrics describe. */
-export interface MeasuredParts {
+export interface MeasuredParts extends Pick<BrokerContext, 'certificates'> {
   config: Config
   settings: SettingsReader
   clock: Clock
@@ -100,6 +101,7 @@ export function registerBrokerMetrics(metrics: MetricRegistry, parts: MeasuredPa
   registerGroupMetrics(metrics, parts)
   registerShareMetrics(metrics, parts.sharing)
   registerConnections(metrics, parts)
+  registerCertificateMetrics(metrics, parts.certificates)
   registerLoginMetrics(metrics, parts.logins)
   registerRequests(metrics, parts)
   registerThrottling(metrics, parts)
@@ -149,17 +151,11 @@ function registerConnections(metrics: Metrics, { settings, server, limiter }: Me
     'Connections refused because of a limit or quota.',
     () => counters.refused,
   )
-  const ofListeners = (read: (tls: ListenerTls) => number) => () =>
-    Array.from(server.certificates, ([listener, tls]) => ({ labels: { listener }, value: read(tls) }))
   metrics.counter(
     'loggerhead_tls_failures_total',
     'Clients that could not connect with TLS, by listener.',
-    ofListeners(({ failures }) => failures),
-  )
-  metrics.gauge(
-    'loggerhead_tls_certificate_end_seconds',
-    'Time at which the certificate of a listener ends, in seconds since 1970.',
-    ofListeners(({ endsAt }) => (endsAt ?? 0) / 1_000),
+    () =>
+      Array.from(server.certificates, ([listener, tls]) => ({ labels: { listener }, value: tls.failures })),
   )
   metrics.counter(
     'loggerhead_connections_closed_total',

@@ -8,6 +8,7 @@ import { formatBytes, formatCount, plural } from '../../parts/format.ts'
 import { DialogButton, Field, toast, type Values } from '../../parts/forms.tsx'
 import { Badge, Card, Loaded, Meter, Page, Stats, Tabs } from '../../parts/layout.tsx'
 import { type Column, Table } from '../../parts/table.tsx'
+import { Certificates } from './certificates.tsx'
 import { Gossip } from './gossip.tsx'
 import { MovePartition, Moves } from './moves.tsx'
 import { Transactions } from './transactions.tsx'
@@ -82,6 +83,7 @@ function Brokers() {
             <Card title="Brokers">
               <Table label="Brokers" rows={brokers} keyOf={({ nodeId }) => nodeId} columns={BROKER_COLUMNS} />
             </Card>
+            <Certificates brokers={brokers} />
             <Card title="Log directories">
               <Table
                 label="Log directories"

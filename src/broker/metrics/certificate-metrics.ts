@@ -1,0 +1,38 @@
+/** Registers the metrics of certificates. A time that is not known has no series. */
+import type { Metrics } from '../../base/metrics.ts'
+import type { BrokerContext } from '../context.ts'
+
+export function registerCertificateMetrics(
+  metrics: Metrics,
+  certificates: BrokerContext['certificates'],
+): void {
+  const all = () => [...certificates.byListener.values(), ...certificates.byPort.values()]
+  const managed = () => certificates.manager?.status() ?? []
+  const timeOf = (labels: Record<string, string>, ms?: number) => (ms ? { labels, value: ms / 1_000 } : [])
+  metrics.gauge(
+    'loggerhead_tls_certificate_end_seconds',
+    'Time at which the certificate of a listener or port ends, in seconds since 1970, with its source.',
+    () =>
+      all().flatMap(({ listener, status, endsAt }) => timeOf({ listener, source: status.source }, endsAt)),
+  )
+  metrics.gauge(
+    'loggerhead_tls_certificate_renewal_seconds',
+    'Time at which a certificate renews itself, in seconds since 1970, by source.',
+    () => managed().flatMap(({ source, renewAt }) => timeOf({ source }, renewAt)),
+  )
+  metrics.gauge(
+    'loggerhead_tls_certificate_problem',
+    '1 if a certificate that renews itself is missing, overdue, or incomplete because it lacks a name.',
+    () =>
+      managed().flatMap(({ source, chain, isOverdue: overdue, leftOut }) =>
+        Object.entries({ missing: !chain, overdue, incomplete: Object.keys(leftOut).length > 0 }).map(
+          ([problem, has]) => ({ labels: { source, problem }, value: Number(has) }),
+        ),
+      ),
+  )
+  metrics.counter(
+    'loggerhead_acme_failed_orders_total',
+    'Failed orders of a certificate in the life of the cluster. All brokers report the same number.',
+    () => certificates.manager?.acme?.record.failures ?? 0,
+  )
+}

@@ -1,0 +1,124 @@
+/** `loggerhead certificate …`: shows and renews certificates, and rotates the cluster's authority. */
+import type { Command } from 'commander'
+import { pause } from '../../base/clock.ts'
+import { NodeClock } from '../../base/node/node-clock.ts'
+import type { ViewOutput } from '../../broker/insight/insight.ts'
+import { isConfirmed } from '../confirm.ts'
+import { type ApiClient, connectApi, withApiOptions } from '../connect/api-client.ts'
+import type { ClusterOptions } from '../connect/cluster-options.ts'
+import { HTTP_PORT } from '../connect/rest-servers.ts'
+import { InputError } from '../failure.ts'
+import { parseWhole } from '../numbers.ts'
+import { printResult } from '../output/results.ts'
+import { namesText, pairLines, tableLines, timeText } from '../output/table.ts'
+import type { Terminal } from '../terminal.ts'
+
+type Report = ViewOutput<'certificates'>
+type Options = ClusterOptions & { wait: string; switch?: boolean; yes?: boolean }
+type Action = (api: ApiClient, terminal: Terminal, options: Options) => Promise<void>
+
+const PATH = '/certificates'
+const POLL_MS = 250
+const STILL_WAITING = 3
+
+const examples = `
+Examples:
+  loggerhead certificate list                  show when each certificate ends, and why one is missing
+  loggerhead certificate renew --wait 600      exit code 0: renewed, 1: failed, 3: not done in time
+  loggerhead certificate authority > ca.pem    then: loggerhead topic list --tls-ca ca.pem
+  loggerhead certificate rotate                add the next authority, and let clients trust the new ca.pem
+  loggerhead certificate rotate --switch       then let it sign`
+
+export function register(program: Command, terminal: Terminal): void {
+  const parent = program
+    .command('certificate')
+    .description("show and renew certificates, and rotate the cluster's authority")
+    .addHelpText('after', examples)
+  const add = (name: string, description: string, act: Action) =>
+    withApiOptions(parent.command(name).description(description), HTTP_PORT).action(
+      async (options: Options) => act(await connectApi(HTTP_PORT, options, terminal), terminal, options),
+    )
+  add('list', 'list the certificates of a broker', async (api, terminal, options) => {
+    const report = await api.send<Report>('GET', PATH)
+    await printResult(terminal, options, report.certificates, () => listLines(report))
+  })
+  add('renew', "replace the certificate from ACME, and this broker's one from the cluster", renew).option(
+    '--wait <seconds>',
+    'how long to wait for the new ones; 0 does not wait',
+    '300',
+  )
+  add('authority', 'print the certificates that clients must trust, as PEM', printAuthorities)
+  add('rotate', "begin to replace the cluster's authority", rotate)
+    .option('--switch', 'let the next authority sign; on a terminal, ask first')
+    .option('--yes', 'do not ask')
+}
+
+function listLines({ certificates }: Report): string[] {
+  const rows = certificates.map(one => [
+    one.source,
+    [...one.listeners, ...one.ports].join(', '),
+    one.endsAt ? timeText(one.endsAt) : { alert: 'no certificate' },
+    one.isOverdue ? { alert: 'overdue' } : timeText(one.renewAt ?? null),
+    one.issuer,
+    namesText(one.names),
+  ])
+  const problems = certificates.flatMap(({ source, problem, retryAt, leftOut = {} }) =>
+    [
+      ...(problem ? [problem] : []),
+      ...Object.entries(leftOut).map(([name, reason]) => `${name} is left out: ${reason}`),
+      ...(retryAt ? [`the next attempt is at ${timeText(retryAt)}`] : []),
+    ].map(alert => [`${source}:`, { alert }] as const),
+  )
+  const table = tableLines(['SOURCE', 'USED BY', 'ENDS', 'RENEWAL', 'ISSUER', 'NAMES'], rows)
+  return problems.length > 0 ? [...table, '', ...pairLines(problems)] : table
+}
+
+async function renew(api: ApiClient, terminal: Terminal, options: Options): Promise<void> {
+  const waitMs = parseWhole(options.wait, '--wait') * 1_000
+  const clock = new NodeClock({ keepsAlive: true })
+  const { certificates } = await api.send<Report>('GET', PATH)
+  const before = new Map(certificates.map(one => [one.source, one]))
+  const deadline = clock.mono() + waitMs
+  for (let report = await api.send<Report>('POST', `${PATH}/renew`); ; report = await api.send('GET', PATH)) {
+    const old = report.certificates.filter(
+      ({ source, serialNumber }) => source !== 'file' && serialNumber === before.get(source)?.serialNumber,
+    )
+    const hasFailed = old.some(one => one.failedOrders! > before.get(one.source)!.failedOrders!)
+    if (old.length > 0 && !hasFailed && clock.mono() < deadline) {
+      terminal.progress('waiting for the new certificate')
+      await pause(clock, POLL_MS)
+      continue
+    }
+    await printResult(terminal, options, report.certificates, () => listLines(report))
+    if (old.length === 0) return
+    if (hasFailed)
+      throw new InputError(`the order has failed: ${old[0]!.problem ?? "see the controller's log"}`)
+    terminal.note('the renewal goes on: loggerhead certificate list shows its outcome')
+    return terminal.exit(waitMs > 0 ? STILL_WAITING : 0)
+  }
+}
+
+async function printAuthorities(api: ApiClient, terminal: Terminal, options: Options): Promise<void> {
+  const { authorities } = await api.send<Report>('GET', PATH)
+  if (authorities.length === 0)
+    throw new InputError('the cluster has no authority of its own: that needs loggerhead.certificate=cluster')
+  await printResult(terminal, options, authorities, () => authorities.map(({ chain }) => chain.trimEnd()))
+}
+
+async function rotate(api: ApiClient, terminal: Terminal, options: Options): Promise<void> {
+  const loss = 'clients that trust only the present authority will be unable to connect'
+  if (options.switch && terminal.isTyped && !(await isConfirmed(terminal, options, [loss], 'Switch?'))) return
+  const path = `${PATH}/${options.switch ? 'switch' : 'rotate'}`
+  const { authorities, waitsForSwitch } = await api.send<Report>('POST', path)
+  const steps = [
+    'the authority has a successor, which signs nothing yet. Next:',
+    `  1. let all clients trust the output of: ${terminal.command} certificate authority`,
+    `  2. ${terminal.command} certificate rotate --switch`,
+  ]
+  const done = 'the brokers take certificates from the new authority; nothing else is needed'
+  await printResult(terminal, options, { authorities, waitsForSwitch }, () =>
+    waitsForSwitch ? steps : [done],
+  )
+  // The controller replaces a successor that is too old, and does not switch to it.
+  if (options.switch && waitsForSwitch) terminal.exit(1)
+}
