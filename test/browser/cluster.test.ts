@@ -60,21 +60,19 @@ test('saving the empty field of a secret does not erase it', async ({ site }) =>
   expect(await page.locator('dialog input:invalid').count()).toBe(1)
 })
 
-test('a broker with TLS shows its certificates, and why one is missing', async ({ site }) => {
-  const extraConfig = {
-    listeners: 'PLAINTEXT://localhost:0,SSL://localhost:0,PUBLIC://localhost:0',
-    'listener.security.protocol.map': 'PLAINTEXT:PLAINTEXT,SSL:SSL,PUBLIC:SSL',
-    'listener.name.ssl.loggerhead.certificate': 'cluster',
-    'listener.name.public.loggerhead.certificate': 'acme',
-    'loggerhead.certificates.passphrase': 'a long and random passphrase',
-    'loggerhead.acme.directory': 'https://localhost:1/directory',
-    'loggerhead.acme.terms.accepted': true,
-    'loggerhead.acme.http.port': 0,
-  }
-  const page = await site.open(await site.broker({ extraConfig }), 'cluster')
+test('a broker with TLS shows its certificates, and what an operator must do', async ({ site }) => {
+  const broker = await site.broker({
+    config: {
+      listeners: 'PLAINTEXT://localhost:0,SSL://localhost:0',
+      'loggerhead.certificate': 'cluster',
+      'loggerhead.certificates.passphrase': 'a long and random passphrase',
+    },
+  })
+  const page = await site.open(broker, 'cluster')
   const table = page.getByRole('table', { name: 'Certificates' })
   await table.getByRole('row', { name: /cluster SSL [\d :-]+ –$/ }).waitFor()
-  await table.getByRole('row', { name: /acme PUBLIC.* Missing – no listener advertises/ }).waitFor()
+  await fetch(`${broker.consoleUrl}/certificates/rotate`, { method: 'POST' })
+  await table.getByText('the authority has a successor').waitFor()
   await expectAccessible(page)
   await expectFitsPhone(page)
 })

@@ -10,15 +10,25 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { certificateText } from '../../../test/support/certificates.ts'
 import { type CommandOptions, runCommand } from '../../../test/support/command-line.ts'
-import { startLiveBroker, temporaryFolder } from '../../../test/support/live-broker.ts'
+import { temporaryFolder } from '../../../test/support/live-broker.ts'
+import { silentLogger } from '../../base/logger.ts'
+import { MemoryDisk } from '../../base/memory-disk.ts'
+import { nodeWorld } from '../../base/node/node-world.ts'
+import { configOf } from '../../embedded/broker-options.ts'
+import { startServedBroker } from '../../server/served-broker.ts'
 
 const PASSPHRASE = { 'loggerhead.certificates.passphrase': 'a long and random passphrase' }
 
-/** Starts a broker with a listener SSL. `text` must succeed, and returns its output with single spaces. */
-async function open(config: object) {
-  const listeners = 'PLAINTEXT://localhost:0,SSL://localhost:0'
-  const { broker } = await startLiveBroker({ console: true, config: { listeners, ...config } })
-  const env = { LOGGERHEAD_HTTP_URL: broker.consoleUrl }
+/**
+ * Starts a broker with a listener SSL. Unlike `createBroker`, this does not wait for a certificate. `text`
+ * must succeed, and returns its output with single spaces.
+ */
+async function open(settings: object) {
+  const config = configOf({ httpPort: 0, config: { listeners: 'SSL://localhost:0', ...settings } })
+  const world = { ...nodeWorld(), disk: new MemoryDisk(), logger: silentLogger }
+  const { broker, http, close } = await startServedBroker({ ...world, config })
+  onTestFinished(close)
+  const env = { LOGGERHEAD_HTTP_URL: `http://localhost:${http[0]!.port}` }
   const cli = (line: string, more: CommandOptions = {}) =>
     runCommand(`certificate ${line}`.split(' '), { ...more, env })
   const text = async (line: string) => {
@@ -26,7 +36,7 @@ async function open(config: object) {
     expect(code, `${line}: ${notes}`).toBe(0)
     return String(bytes).replace(/ +/g, ' ')
   }
-  const metrics = async () => (await fetch(new URL('/metrics', broker.consoleUrl))).text()
+  const metrics = async () => (await fetch(`${env.LOGGERHEAD_HTTP_URL}/metrics`)).text()
   return { broker, cli, text, metrics }
 }
 
