@@ -11,6 +11,7 @@
 import { newPrivateKey, signingRequestFor } from '../../base/certificates/authority.ts'
 import type { DnsRecord, DnsRecords } from '../../base/certificates/dns-records.ts'
 import type { Clock } from '../../base/clock.ts'
+import { canonicalIp } from '../../base/ip-address.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Random } from '../../base/random.ts'
 import { KafkaError } from '../../protocol/errors.ts'
@@ -25,7 +26,13 @@ import {
   type Problem,
 } from '../../security/acme/client.ts'
 import { findChainFault, renewalIdOf, validityOf } from '../../security/acme/issued.ts'
-import { afterFailure, afterIssue, nextAttempt, type Wish } from '../../security/acme/schedule.ts'
+import {
+  afterFailure,
+  afterIssue,
+  mayContinue,
+  nextAttempt,
+  type Wish,
+} from '../../security/acme/schedule.ts'
 import { hash } from '../../security/hashes.ts'
 import { PassphraseError } from '../../security/sealed-key.ts'
 import type { SettingsReader } from '../settings/broker-settings.ts'
@@ -96,9 +103,10 @@ export class AcmeOrder {
     const record = this.#record ?? { refused: {}, failures: 0 }
     const { order, attempt } = record
     if (order?.url && order.isRunning && order.issuer === wish.issuer) return
-    const isKept = order?.url && attempt?.settingsHash === wish.settingsHash
-    if (order && !isKept) await this.#removeDnsRecords()
     const now = clock.wall()
+    const isKept =
+      order?.url && attempt?.settingsHash === wish.settingsHash && mayContinue(record, order.createdAt, now)
+    if (order && !isKept) await this.#removeDnsRecords()
     const next = isKept
       ? order
       : {
@@ -165,7 +173,10 @@ export class AcmeOrder {
     }
     if (order.status === 'ready') {
       const request = signingRequestFor(await records.sealer.unseal(RECORD, key), names)
-      await client.post(account, order.finalize, { csr: request.toString('base64url') })
+      await client.post(account, order.finalize, { csr: request.toString('base64url') }).catch(error => {
+        // The authority may have got this request before, also from a deposed controller.
+        if (error.kind !== 'orderNotReady') throw error
+      })
     }
     if (order.status !== 'valid') order = await client.read<Order>(account, url!, 'ready', 'processing')
     if (order.status === 'valid') return String((await client.post(account, order.certificate!)).body)
@@ -184,10 +195,13 @@ export class AcmeOrder {
     const pending = []
     for (const url of order.authorizations.slice(0, this.#order.names.length)) {
       const authorization = await client.read<Authorization>(account, url)
+      const ordered = nameOf(authorization)
+      // The name reaches the program that changes the zone.
+      if (!this.#order.names.includes(canonicalIp(ordered) ?? ordered))
+        throw new InvalidOrderError({}, 'the authority wants the proof of a name that is not ordered')
       Object.assign(refused, failureOf(authorization))
       if (authorization.status !== 'pending' || order.status !== 'pending') continue
       const offer = authorization.challenges.find(one => one.type === type && TOKEN.test(one.token))
-      const ordered = nameOf(authorization)
       if (!offer) refused[ordered] = `the authority does not offer ${type}: change loggerhead.acme.challenge`
       else {
         const [name, { token }] = [authorization.identifier.value, offer]
@@ -241,15 +255,11 @@ export class AcmeOrder {
 
   async #accept(chain: string): Promise<void> {
     const { config, records, clock, logger } = this.#options
-    const { names, issuer, key, createdAt } = this.#order
-    const validity = validityOf(chain)
+    const { names, issuer, key } = this.#order
     const fault = findChainFault(chain, await records.sealer.unseal(RECORD, key), names, clock.wall())
-    if (fault !== undefined) {
-      const reason = `the new certificate cannot be used: ${fault}`
-      // A new order would cost another certificate, and would not help against a wrong clock.
-      const isOld = clock.wall() - createdAt > (validity.end - validity.begin) / 2
-      throw isOld ? new InvalidOrderError({}, reason) : new Error(reason)
-    }
+    // The order stays. A new one would cost another certificate, and would not help against a wrong clock.
+    if (fault !== undefined) throw new Error(`the new certificate cannot be used: ${fault}`)
+    const validity = validityOf(chain)
     await this.#removeDnsRecords()
     const retryMs = config.value('loggerhead.acme.retry.ms')
     const schedule = afterIssue(this.#record!, { ...validity, names, issuer }, clock.wall(), retryMs)
@@ -272,13 +282,14 @@ export class AcmeOrder {
       await records.replace(this.#accountName, records.read(this.#accountName), null)
     const found =
       error instanceof InvalidOrderError ? error.refused : refusalsIn(answer?.problem ?? {}, names)
-    const { refused, attempt: begun, failures } = this.#record!
+    const { refused, attempt: begun, failures, certificate, misses = 0 } = this.#record!
     const isJudged = Object.keys(found).length > 0
     const earlier = Object.entries(refused).filter(([name]) => !isJudged || !names.includes(name))
     const attempt = afterFailure(begun!, clock.wall(), answer?.retryAfterMs)
     await this.#commit({
       attempt,
       refused: { ...Object.fromEntries(earlier), ...found },
+      misses: misses + Number(certificate?.names.some(name => Object.hasOwn(found, name)) ?? false),
       order: isEnded ? undefined : { ...this.#order, isRunning: false },
       problem: error.message,
       failures: failures + 1,
@@ -307,7 +318,7 @@ function failureOf(authorization: Authorization): Refusals {
 
 /** Returns the names that a problem is about. For a single name, authorities only quote it in the text. */
 function refusalsIn(problem: Problem, names: readonly string[]): Refusals {
-  const problems = Array.isArray(problem.subproblems) ? problem.subproblems : [problem]
+  const problems = Array.isArray(problem.subproblems) ? problem.subproblems.filter(Boolean) : [problem]
   const isAbout = ({ identifier, detail, type }: Problem, name: string) =>
     identifier?.value === name ||
     (/rejectedIdentifier|caa/.test(String(type)) &&

@@ -143,9 +143,10 @@ export class CertificateManager {
   authorities(): AuthorityStatus[] {
     const record = this.authority && this.#node!.records.read('authority')
     if (!record) return []
+    const { next } = this.authority!
     return [
       { role: 'current', chain: record.current.chain },
-      ...(record.next ? [{ role: 'next', chain: record.next.chain } as const] : []),
+      ...(next ? [{ role: 'next', chain: next.chain } as const] : []),
       ...record.retired.map(({ chain }) => ({ role: 'retired', chain }) as const),
     ]
   }
@@ -162,15 +163,19 @@ export class CertificateManager {
     return this.#node!.records.names.filter(name => (name === 'authority' ? this.authority : this.acme))
   }
 
-  #isLost(name: RecordName): boolean {
+  async #isLost(name: RecordName): Promise<boolean> {
+    const { records } = this.#node!
     const lost = this.#options.config.value('loggerhead.certificates.passphrase.lost')
-    return this.#node!.records.keysOf(name).some(({ passphraseId }) => passphraseId === lost)
+    const key = records.keysOf(name).find(({ passphraseId }) => passphraseId === lost)
+    // If the passphrase is still in use, each new key would be discarded too, and ordered again.
+    return key !== undefined && !(await records.sealer.isCurrent(key))
   }
 
   async #requireUnsealable(): Promise<void> {
     const { records } = this.#node!
     for (const name of this.#recordNames)
-      for (const key of this.#isLost(name) ? [] : records.keysOf(name)) await records.sealer.unseal(name, key)
+      for (const key of (await this.#isLost(name)) ? [] : records.keysOf(name))
+        await records.sealer.unseal(name, key)
   }
 
   #requireAuthority(): ClusterAuthority {
@@ -224,7 +229,7 @@ export class CertificateManager {
     if (cluster.metadata.featureLevel < FeatureLevel.CERTIFICATES) return
     for (const name of this.#recordNames) {
       // A key that this node cannot unseal throws here. So a wrong passphrase never leads to an order.
-      if (this.#isLost(name)) {
+      if (await this.#isLost(name)) {
         await records.replace(name, records.read(name), null)
         logger.warn({ event: 'keys-discarded', record: name }, `the keys of ${name} are discarded`)
       } else if (await records.reseal(name))

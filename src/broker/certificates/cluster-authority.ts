@@ -48,6 +48,12 @@ export class ClusterAuthority {
     return this.identity && this.identity.endsAt - LIFETIME_MS / 2
   }
 
+  /** The successor in a rotation. One that a controller with a clock far ahead has made does not count. */
+  get next(): SealedIdentity | undefined {
+    const next = this.#options.records.read(RECORD)?.next
+    return next && this.#options.clock.wall() > validityOf(next.chain).begin - LIFETIME_MS ? next : undefined
+  }
+
   /** Gets a certificate for this broker if it needs one. */
   async renew(hosts: readonly string[], isForced = false): Promise<void> {
     const { records, clock, random } = this.#options
@@ -72,11 +78,14 @@ export class ClusterAuthority {
     const record = records.read(RECORD)
     if (!record) return this.#commit(record, { current: await this.#create(), retired: [] }, 'is created')
     const now = clock.wall()
-    const retired = record.retired.filter(({ until }) => until > now)
+    const retired = record.retired.filter(({ until }) => until > now && until < now + 3 * LIFETIME_MS)
     if (retired.length < record.retired.length)
       return this.#commit(record, { ...record, retired }, 'has ended its rotation')
-    if (record.next && !hasClients) return this.switchOver()
-    if (!record.next && now >= renewalTimeOf(validityOf(record.current.chain))) return this.beginRotation()
+    const { current, next } = record
+    if (!hasClients && next && this.#isValid(next)) return this.switchOver()
+    // A wrong clock must not replace a successor that clients may have already.
+    if (hasClients ? now >= renewalTimeOf(validityOf(current.chain)) && !this.next : !this.#isValid(current))
+      return this.beginRotation()
   }
 
   /** Adds the next authority, unless there is a valid one. */
@@ -92,7 +101,11 @@ export class ClusterAuthority {
     const { current, next, retired } = record
     if (!next)
       throw new KafkaError('INVALID_REQUEST', 'no rotation has begun: run loggerhead certificate rotate')
-    if (!this.#isValid(next)) return this.beginRotation()
+    if (!this.#isValid(next)) {
+      const text =
+        "the successor is not valid: check the controller's clock, or run loggerhead certificate rotate"
+      throw new KafkaError('INVALID_REQUEST', text)
+    }
     const until = this.#options.clock.wall() + LIFETIME_MS + EARLIER_MS
     const after = { current: next, retired: [...retired, { chain: current.chain, until }] }
     await this.#commit(record, after, 'is replaced by its successor')

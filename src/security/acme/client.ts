@@ -162,9 +162,7 @@ export class AcmeClient {
     const { renewalInfo } = await this.#readDirectory()
     if (!renewalInfo) return undefined
     const response = await this.#send('GET', `${renewalInfo.replace(/\/$/, '')}/${id}`)
-    const { start, end } = jsonOf<{ suggestedWindow: { start: string; end: string } }>(
-      response,
-    ).suggestedWindow
+    const { start, end } = Object(jsonOf<{ suggestedWindow: unknown }>(response).suggestedWindow)
     const window = { start: Date.parse(start), end: Date.parse(end) }
     if (!(window.start < window.end)) throw new Error(`the window from ${start} to ${end} is not valid`)
     const retryAfterMs = this.#retryAfterOf(response)

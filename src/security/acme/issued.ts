@@ -17,9 +17,14 @@ export function findChainFault(
   names: readonly string[],
   now: number,
 ): string | undefined {
+  let ordered: string
+  try {
+    ordered = parseIdentity(key, chain, null).certificate
+  } catch (error) {
+    return (error as Error).message
+  }
   const certificates = certificatesIn(chain)
-  if (parseIdentity(key, chain, null).certificate !== certificates.join(''))
-    return 'its chain is not in order'
+  if (ordered !== certificates.join('')) return 'its chain is not in order'
   if (certificates.slice(1).some((issuer, at) => !certificates[at]!.verify(issuer.publicKey)))
     return 'a signature in its chain is wrong'
   const listed = certificates[0]!.subjectAltName?.toLowerCase().split(', ') ?? []

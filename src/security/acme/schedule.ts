@@ -53,14 +53,18 @@ export interface Schedule {
   readonly attempt?: Attempt | undefined
   /** The names that the authority has refused, each with the reason. */
   readonly refused: Readonly<Record<string, string>>
+  /** Number of attempts since the last certificate in which the authority has refused one of its names. */
+  readonly misses?: number | undefined
 }
 
 const HOUR_MS = 3_600_000
 const WEEK_MS = 168 * HOUR_MS
 const SHORT_LIVED_MS = 240 * HOUR_MS
 const RETRY_MS_MAX = 6 * HOUR_MS
-/** Number of attempts for which a new name waits until a name of the present certificate works again. */
+/** Number of refusals that a name of the present certificate survives, even if other names wait. */
 const PATIENT_ATTEMPTS = 4
+/** If no order can be completed, new ones stay below Let's Encrypt's five equal certificates a week. */
+const ORDER_MS_MAX = 48 * HOUR_MS
 
 /** Returns when to renew: at a random moment in the authority's window, or else by the lifetime. */
 export function renewalTimeOf({ begin, end }: Validity, ari?: { window: RenewalWindow; random: Random }) {
@@ -90,7 +94,7 @@ export function isDue({ certificate }: Schedule, wish: Wish, now: number): boole
 
 /** Returns the names of the next order. Empty if the certificate needs none. */
 export function namesToOrder(schedule: Schedule, wish: Wish, now: number): readonly string[] {
-  const { certificate, attempt, refused } = schedule
+  const { certificate, refused, misses = 0 } = schedule
   const isNew = (name: string) => !certificate?.names.includes(name)
   const isRefused = (name: string) => Object.hasOwn(refused, name)
   const due = isDue(schedule, wish, now)
@@ -98,7 +102,9 @@ export function namesToOrder(schedule: Schedule, wish: Wish, now: number): reado
   // The clients of a name would fail as soon as the certificate loses it. Its broker may only be restarting.
   const othersWait = wish.names.some(name => isNew(name) && !isRefused(name))
   const isPatient =
-    certificate && !isOverdue(certificate, now) && !(othersWait && (attempt?.count ?? 0) >= PATIENT_ATTEMPTS)
+    certificate &&
+    certificate.end - now > (certificate.end - certificate.begin) / 12 &&
+    (misses < PATIENT_ATTEMPTS || !(othersWait || isOverdue(certificate, now)))
   const usable = wish.names.filter(name => !isRefused(name) || (isPatient && !isNew(name)))
   return usable.length > 0 && (due || usable.some(isNew)) ? usable : wish.names
 }
@@ -109,6 +115,12 @@ export function mayAttempt({ attempt }: Schedule, wish: Wish, now: number, retry
   const waitMs = attempt.settingsHash === wish.settingsHash ? attempt.waitMs : retryMs
   // A controller whose clock was years ahead must not stop its successors for that long.
   return Math.abs(now - attempt.at) >= waitMs
+}
+
+/** Returns whether an order is continued after a failure. It may never lead to a usable certificate. */
+export function mayContinue({ certificate }: Schedule, createdAt: number, now: number): boolean {
+  const lifetime = certificate ? certificate.end - certificate.begin : Infinity
+  return Math.abs(now - createdAt) < Math.min(ORDER_MS_MAX, lifetime / 4)
 }
 
 /** Returns the attempt that begins now. */
@@ -131,7 +143,8 @@ export function afterIssue(
   retryMs: number,
 ): Schedule & { readonly certificate: ScheduledCertificate } {
   const quickMs = Math.min((issued.end - issued.begin) / 4, WEEK_MS)
-  const streak = previous && Math.abs(now - previous.receivedAt) < quickMs ? previous.streak + 1 : 1
+  // The longest pause must not end the streak.
+  const streak = previous && Math.abs(now - previous.receivedAt) < 1.5 * quickMs ? previous.streak + 1 : 1
   const leftOut = Object.entries(refused).filter(([name]) => !issued.names.includes(name))
   const { count, waitMs } = leftOut.length > 0 ? attempt! : { count: 0, waitMs: 0 }
   const pauseMs = Math.min(retryMs * 2 ** (streak - 1), quickMs)
@@ -139,5 +152,6 @@ export function afterIssue(
     certificate: { ...issued, renewAt: renewalTimeOf(issued), receivedAt: now, streak },
     attempt: { ...attempt!, count, at: now, waitMs: Math.max(waitMs, pauseMs) },
     refused: Object.fromEntries(leftOut),
+    misses: 0,
   }
 }

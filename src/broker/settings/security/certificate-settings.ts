@@ -23,7 +23,10 @@ export const certificateSettings = {
     doc: 'How the cluster proves its names: on port 80, on port 443, or by a record in DNS.',
   }),
   'loggerhead.acme.directory': string('https://acme-v02.api.letsencrypt.org/directory', {
-    pattern: { test: /^https:\/\/[\w.:[\]-]+(?:\/\S*)?$/, allowed: 'a URL that begins with https://' },
+    pattern: {
+      test: /^https:\/\/(?:[\w.-]+|\[[\w:]+\])(?::\d+)?(?:\/\S*)?$/,
+      allowed: 'a URL that begins with https://',
+    },
     doc: 'URL of the directory of the ACME server.',
   }),
   'loggerhead.acme.dns.command': string(null, {
