@@ -33,8 +33,8 @@ const usage = `npm run compat -- [OPTIONS] [WORDS]
 
   --live      starts Apache Kafka and etcd for all suites, and verifies their recordings
   --record    records the answers of the suites that ran live and passed
-  --long      is live, and adds three nodes of Apache Kafka, all logins, MirrorMaker 2, h2spec, Kubernetes, Helm
-              and Linux in QEMU
+  --long      is live, and adds three nodes of Apache Kafka, all logins, MirrorMaker 2, h2spec, Kubernetes, Helm,
+              Linux in QEMU and all of ACME
   --cluster   uses three nodes of Loggerhead in place of one broker
   --docker    builds the image, and runs the suites in docker/
   --node-22   runs the broker and the Node clients with the oldest Node that Loggerhead supports

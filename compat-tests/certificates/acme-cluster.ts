@@ -91,9 +91,11 @@ export class AcmeCluster {
     return this.#ports.get(nodeId)!
   }
 
-  /** Starts all brokers that do not run. */
+  /** Starts all brokers that do not run. Pebble waits for that, because two could order before the third runs. */
   async start(): Promise<void> {
-    await Promise.all([...this.#nodes.values()].map(node => node.isRunning || node.start()))
+    const starts = [...this.#nodes.values()].map(node => node.isRunning || node.start())
+    this.pebble.pause = Promise.allSettled(starts)
+    await Promise.all(starts)
   }
 
   async kill(): Promise<void> {
@@ -158,7 +160,10 @@ export class AcmeCluster {
     const socket = connectTls({ host: '127.0.0.1', port, servername, ca: this.pebble.root })
     try {
       await once(socket, 'secureConnect', { signal })
-      return socket.getPeerX509Certificate()!
+      const certificate = socket.getPeerX509Certificate()!
+      // The broker's part of the handshake is not complete yet.
+      await once(socket.resume().end(), 'close', { signal })
+      return certificate
     } finally {
       socket.destroy()
     }

@@ -36,10 +36,7 @@ describe.skipIf(goMissing)('three brokers get exactly one certificate', { timeou
     ])('if %s', async (_, validated) => {
       const cluster = await AcmeCluster.forTest(options)
       if (validated === 1) cluster.avoidController()
-      // Three names are known before the first broker starts, but no broker can answer before it runs.
-      const started = cluster.start()
-      cluster.pebble.onExchange = () => started
-      await started
+      await cluster.start()
       const certificate = await cluster.whenServed(NAMES)
       await sleep(QUIET_MS)
       expect(namesIn(certificate)).toEqual(NAMES)
@@ -59,8 +56,7 @@ describe.skipIf(goMissing)('three brokers get exactly one certificate', { timeou
         'listener.name.ssl.ssl.truststore.type': 'PEM',
         'listener.name.ssl.ssl.truststore.location': cluster.pebble.path('authority.pem'),
       })
-    const started = cluster.start()
-    cluster.pebble.onExchange = () => started
+    await cluster.start()
     await cluster.whenLogged(/certificate-issued/)
     expect(cluster.pebble.counts).toEqual(ONE_OF_EACH)
   })

@@ -61,6 +61,8 @@ export class Pebble {
   readonly exchanges: Exchange[] = []
   /** Called for each exchange. The broker gets its answer when this has ended. */
   onExchange: (exchange: Exchange) => unknown = () => {}
+  /** The proxy passes no request on before this has resolved. */
+  pause: Promise<unknown> = Promise.resolve()
   /** The certificate that clients must trust. Each start of Pebble creates another one. */
   root = ''
   readonly #folder: string
@@ -222,6 +224,7 @@ export class Pebble {
   async #forward(incoming: IncomingMessage, response: ServerResponse): Promise<void> {
     const { method, url: path, headers } = incoming
     const body = await text(incoming)
+    await this.pause
     const sent = await this.#send({ port: this.#ports.acme, method, path, headers }, body)
     const step = (Object.keys(STEPS) as Step[]).find(one => path!.startsWith(STEPS[one]))
     if (step && sent.status < 300) {
