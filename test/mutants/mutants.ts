@@ -1,6 +1,7 @@
 /** The list of all mutants. */
 import { btreeMutants } from './btree-mutants.ts'
 import { busMutants } from './bus-mutants.ts'
+import { certificateMutants } from './certificate-mutants.ts'
 import { clusterMutants } from './cluster-mutants.ts'
 import { consoleMutants } from './console-mutants.ts'
 import { exportMutants } from './export-mutants.ts'
@@ -30,6 +31,7 @@ export const mutants: readonly Mutant[] = [
   ...tierMutants,
   ...objectMutants,
   ...exportMutants,
+  ...certificateMutants,
   ...groupMutants,
   ...queueMutants,
   ...registryMutants,

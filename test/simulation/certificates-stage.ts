@@ -61,7 +61,7 @@ export class CertificatesStage {
   #leapMs = 0
   #stepMs = STEP_MS_MIN
   #orders = 0
-  #restart: Promise<void> | undefined
+  #fault: Promise<void> | undefined
 
   private constructor(options: StageOptions) {
     const { source, seed, onlyLinks } = options
@@ -86,7 +86,8 @@ export class CertificatesStage {
       stage.acme = await MemoryAcmeServer.listen(stage.#acmeHost.boot())
       options.prepare?.(stage)
       await stage.startAll()
-      await stage.cluster.pause(options.source === 'acme' ? 15_000 : MOMENT_MS)
+      await stage.cluster.pause(options.source === 'acme' ? 12_000 : MOMENT_MS)
+      await stage.#settle()
       stage.trusted = options.source === 'acme' ? [stage.acme.root.certificate] : stage.authorities()
       await story(stage)
     }
@@ -108,12 +109,13 @@ export class CertificatesStage {
     return [...this.running].find(nodeId => this.contextOf(nodeId).cluster.isController)
   }
 
-  /** Whether a step would make an order take days. */
-  get #isOrdering(): boolean {
-    return [...this.running].some(nodeId => {
+  /** Waits for the end of a fault and of an order, which would otherwise last for days. */
+  async #settle(): Promise<void> {
+    const isOrdering = (nodeId: number) => {
       const order = this.managerOf(nodeId).acme?.record.order
       return order?.isRunning && order.url
-    })
+    }
+    await this.cluster.until(() => !this.#fault && ![...this.running].some(isOrdering), 600_000)
   }
 
   contextOf(nodeId: number) {
@@ -164,17 +166,33 @@ export class CertificatesStage {
     await this.cluster.until(() => this.running.size < 2 || this.controller !== undefined)
   }
 
-  /** Cuts the power of the controller after `delayMs`, and restarts it. One such crash runs at a time. */
+  /** Cuts the power of the controller after `delayMs`, and restarts it. */
   crashController(delayMs: number, downMs: number): void {
-    const crash = async () => {
-      if (delayMs > 0) await this.cluster.pause(delayMs)
-      const nodeId = this.controller
-      if (nodeId === undefined) return
+    this.#hitController(delayMs, async nodeId => {
       await Promise.all([this.stop(nodeId), this.cluster.pause(downMs)])
       await this.start(nodeId)
+    })
+  }
+
+  /** Cuts the controller off from the other brokers for a while. It still reaches the authority. */
+  isolateController(ms: number): void {
+    this.#hitController(0, async nodeId => {
+      const { network } = this.cluster.simulation
+      for (const other of this.running)
+        if (other !== nodeId) network.cut(`broker-${nodeId}`, `broker-${other}`)
+      await this.cluster.pause(ms)
+      network.heal()
+    })
+  }
+
+  /** Begins a fault, unless one is under way. Then there is always a majority. */
+  #hitController(delayMs: number, fault: (nodeId: number) => Promise<void>): void {
+    const hit = async () => {
+      if (delayMs > 0) await this.cluster.pause(delayMs)
+      if (this.controller !== undefined) await fault(this.controller)
     }
-    this.#restart ??= crash().then(() => {
-      this.#restart = undefined
+    this.#fault ??= hit().then(() => {
+      this.#fault = undefined
     })
   }
 
@@ -186,13 +204,14 @@ export class CertificatesStage {
 
   /** Lets time pass. Throws as soon as the client refuses a broker that is not excused. */
   async pass(ms: number): Promise<void> {
+    await this.#settle()
     for (const end = this.now + ms; this.now < end; ) {
       const isBusy = this.acme.orders.length > this.#orders
       this.#orders = this.acme.orders.length
-      this.#stepMs = Math.min(isBusy ? STEP_MS_MIN : 4 * this.#stepMs, this.stepMsMax)
+      this.#stepMs = Math.min(isBusy ? STEP_MS_MIN : 8 * this.#stepMs, this.stepMsMax)
       this.leap(Math.min(end - this.now, Math.floor(this.#stepMs * (1 - this.random.below(100) / 400))))
       await this.cluster.pause(MOMENT_MS)
-      await this.cluster.until(() => !this.#restart && !this.#isOrdering, 600_000)
+      await this.#settle()
       for (const nodeId of this.running.difference(this.excused)) {
         const refusal = await this.refusalOf(nodeId)
         if (refusal) throw new Error(`at ${new Date(this.now).toISOString()}, broker ${nodeId} ${refusal}`)

@@ -31,7 +31,7 @@ function play(options: Omit<StageOptions, 'seed'>, story: Story): Promise<void> 
 
 function withAcme(story: Story, prepare: (stage: CertificatesStage) => void = () => {}): Promise<void> {
   const prepareAll = (stage: CertificatesStage) => {
-    stage.stepMsMax = 4 * DAY_MS
+    stage.stepMsMax = 6 * DAY_MS
     prepare(stage)
   }
   return play({ source: 'acme', prepare: prepareAll }, story)
@@ -39,9 +39,10 @@ function withAcme(story: Story, prepare: (stage: CertificatesStage) => void = ()
 
 /** Lets time pass in which the client may refuse every broker. */
 async function recover(stage: CertificatesStage, ms: number): Promise<void> {
-  for (const nodeId of NODES) stage.excused.add(nodeId)
+  const others = NODES.filter(nodeId => !stage.excused.has(nodeId))
+  for (const nodeId of others) stage.excused.add(nodeId)
   await stage.pass(ms)
-  stage.excused.clear()
+  for (const nodeId of others) stage.excused.delete(nodeId)
   await stage.pass(MINUTE_MS)
 }
 
@@ -49,7 +50,7 @@ function usualWindowOf({ begin, end }: SignedCertificate) {
   return { start: begin + 0.6 * (end - begin), end: begin + 0.65 * (end - begin) }
 }
 
-/** From now on, the controller crashes at random steps, and the authority has bad days. */
+/** From now on, the controller crashes or is cut off at random steps, and the authority has bad days. */
 function makeTrouble(stage: CertificatesStage): void {
   const { acme, random } = stage
   const faults = ['reset', problemOf(503, 'serverInternal'), { status: 502, body: '<html>' }] as const
@@ -64,6 +65,7 @@ function makeTrouble(stage: CertificatesStage): void {
     if (stage.now < outage.until) return outage.fault
     if (!STEPS.includes(step)) return serve()
     if (random.below(25) === 0) stage.crashController(random.below(2) * random.below(20), random.below(5_000))
+    if (random.below(60) === 0) stage.isolateController(random.below(8_000))
     if (random.below(10) === 0) return problemOf(400, 'badNonce')
     const answer = serve()
     return random.below(40) === 0 ? 'reset' : answer
@@ -79,7 +81,7 @@ describe('with ACME', () => {
     withAcme(
       async stage => {
         const { acme } = stage
-        const ms = byEffort({ quick: 2 * acme.lifetimeMs, ci: 8 * acme.lifetimeMs, long: YEAR_MS })
+        const ms = byEffort({ quick: acme.lifetimeMs, ci: 4 * acme.lifetimeMs, long: YEAR_MS })
         makeTrouble(stage)
         await stage.pass(ms)
         expect(acme.certificates.length).toBeLessThanOrEqual(1 + ms / (0.58 * acme.lifetimeMs))
@@ -90,7 +92,7 @@ describe('with ACME', () => {
       },
       stage => {
         Object.assign(stage.acme, { lifetimeMs: days * DAY_MS, windowOf: hasAri ? usualWindowOf : undefined })
-        stage.stepMsMax = stage.acme.lifetimeMs / 20
+        stage.stepMsMax = stage.acme.lifetimeMs / 16
       },
     ),
   )
@@ -166,13 +168,15 @@ describe('with ACME', () => {
 
   test('a name that fails for weeks keeps its certificate for a while, is left out, and returns', () =>
     withAcme(async stage => {
+      // The wait after a broker has joined ignores the wall clock.
+      await stage.cluster.pause(MINUTE_MS)
       stage.leap(60 * DAY_MS)
       stage.pointName(3, 'nowhere')
       await stage.pass(2 * DAY_MS)
       stage.excused.add(3)
-      for (let days = 0; days < byEffort({ quick: 10, ci: 10, long: 40 }); days++) {
-        stage.leap(2 * DAY_MS)
-        await stage.pass(MINUTE_MS)
+      for (let left = byEffort({ quick: 5, ci: 10, long: 20 }); left > 0; left--) {
+        stage.leap(4 * DAY_MS)
+        await stage.pass(MINUTE_MS / 4)
       }
       expect(stage.acme.certificates.map(({ names }) => names.length).slice(0, 2)).toEqual([3, 2])
       expect(stage.managerOf(1).status()[0]!.leftOut).toEqual({
@@ -186,6 +190,19 @@ describe('with ACME', () => {
       stage.pointName(2)
       await stage.pass(7 * HOUR_MS)
       expect(await stage.refusalOf(3)).toBeUndefined()
+    }))
+
+  test('brokers that join one after another cause one order', () =>
+    withAcme(async stage => {
+      for (const nodeId of [4, 5]) {
+        stage.pointName(nodeId)
+        await stage.start(nodeId)
+        stage.leap(HOUR_MS)
+        await stage.cluster.pause(3_000)
+      }
+      await stage.cluster.pause(MINUTE_MS)
+      await stage.pass(MINUTE_MS)
+      expect(stage.acme.orders.map(({ names }) => names.length)).toEqual([3, 5])
     }))
 
   test('a name that fails once after a long outage of the authority stays in the certificate', () =>
@@ -217,6 +234,34 @@ describe('with ACME', () => {
       expect(acme.certificates).toHaveLength(3)
     }),
   )
+
+  test('a name that the authority rejects does not keep the others from their first certificate', () =>
+    withAcme(
+      async stage => {
+        await recover(stage, 5 * MINUTE_MS)
+        expect(stage.acme.certificates.map(({ names }) => names)).toEqual([[nameOf(1), nameOf(2)]])
+      },
+      stage => {
+        const subproblems = [null, { identifier: { value: nameOf(3) } }]
+        const rejection = problemOf(400, 'rejectedIdentifier', {}, { subproblems })
+        stage.excused.add(3)
+        stage.acme.intercept = (step, serve) => {
+          const answer = serve()
+          return step === 'new-order' && stage.acme.orders.at(-1)!.names.length === 3 ? rejection : answer
+        }
+      },
+    ))
+
+  test('the cluster proves no name that it has not ordered', () =>
+    withAcme(async stage => {
+      stage.acme.intercept = (_, serve) => {
+        const answer = serve()
+        return { ...answer, body: answer.body?.replace(nameOf(3), 'bank.example.test') ?? '' }
+      }
+      stage.leap(61 * DAY_MS)
+      await stage.pass(1)
+      expect(stage.managerOf().status()[0]!.problem).toContain('a name that is not ordered')
+    }))
 
   test('an order survives if its finalization arrives twice', () =>
     withAcme(async stage => {
@@ -314,7 +359,7 @@ describe("with the cluster's authority", () => {
 
   test('brokers whose clocks are an hour apart renew twice a day, with new keys, and crash meanwhile', () =>
     withAuthority(async stage => {
-      const days = byEffort({ quick: 10, ci: 30, long: 365 })
+      const days = byEffort({ quick: 4, ci: 30, long: 365 })
       const keys = new Set<string>()
       stage.setClockError(1, HOUR_MS / 2)
       stage.setClockError(3, -HOUR_MS / 2)

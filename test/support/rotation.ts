@@ -45,6 +45,7 @@ const SLOW_FILES = [
   'test/commands.test.ts',
   'test/simulation/blob-failures.test.ts',
   'test/simulation/exports.test.ts',
+  'test/simulation/certificates.test.ts',
 ]
 
 /**

@@ -195,12 +195,12 @@ export class AcmeOrder {
     const pending = []
     for (const url of order.authorizations.slice(0, this.#order.names.length)) {
       const authorization = await client.read<Authorization>(account, url)
+      Object.assign(refused, failureOf(authorization))
+      if (authorization.status !== 'pending' || order.status !== 'pending') continue
       const ordered = nameOf(authorization)
       // The name reaches the program that changes the zone.
       if (!this.#order.names.includes(canonicalIp(ordered) ?? ordered))
         throw new InvalidOrderError({}, 'the authority wants the proof of a name that is not ordered')
-      Object.assign(refused, failureOf(authorization))
-      if (authorization.status !== 'pending' || order.status !== 'pending') continue
       const offer = authorization.challenges.find(one => one.type === type && TOKEN.test(one.token))
       if (!offer) refused[ordered] = `the authority does not offer ${type}: change loggerhead.acme.challenge`
       else {
