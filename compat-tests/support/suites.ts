@@ -38,7 +38,7 @@ export const isOfImage = oneOf('docker/**')
 
 /** Suites that run only with --long. */
 export const isLong = oneOf(
-  'certificates/{challenges,crashes,orders,renewals}.test.ts',
+  'certificates/{challenges,commands,crashes,orders,renewals}.test.ts',
   'cluster/{securing,upgrade,upgrade-from-commit}.test.ts',
   'etcd/{h2spec,kube-apiserver,kubernetes,regions}.test.ts',
   'exports/guest.test.ts',
