@@ -44,6 +44,14 @@ describe.skipIf(missing)('the templates of the Helm chart', () => {
     expect(stdout).toContain('CLIENT:PLAINTEXT')
   })
 
+  test('let an authority reach the port for challenges of each pod, if the settings name one', async () => {
+    const render = (values: string) => helm('template', 'loggerhead', CHART, `--set=${EVERYTHING}${values}`)
+    expect(await render('')).not.toContain('acme')
+    const text = await render(String.raw`,settings.loggerhead\.acme\.http\.port=8080`)
+    expect(text.match(/port: 80, targetPort: 8080 /g)).toHaveLength(3)
+    expect(text).toContain('- ports: [{ port: 8080 }]')
+  })
+
   test('describe the same pods for any number of them, so that scaling restarts none', async () => {
     const [three, five] = [await statefulSet(EVERYTHING), await statefulSet(`${EVERYTHING},replicas=5`)]
     expect(five).toBe(three.replace('replicas: 3', 'replicas: 5'))

@@ -55,6 +55,7 @@ resources:
     memory: 1Gi
 
 # For clients outside of Kubernetes. Each pod gets a Service, and tells these clients to use POD.DOMAIN:9094.
+# If `settings` has loggerhead.acme.http.port, these Services also forward port 80 to it.
 external:
   # Empty: no access from outside.
   domain: ""

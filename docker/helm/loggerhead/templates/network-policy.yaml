@@ -19,4 +19,8 @@ spec:
       ports: [{ port: 9092 }, { port: 9094 }, { port: 2379 }, { port: 8081 }, { port: 8082 }, { port: 9000 }, { port: 10809 }, { port: 2049 }]
     - from: {{ toJson .Values.networkPolicy.monitoring }}
       ports: [{ port: 9644 }]
+    {{- with get .Values.settings "loggerhead.acme.http.port" }}
+    # An authority validates from addresses that it does not publish.
+    - ports: [{ port: {{ . }} }]
+    {{- end }}
 {{- end }}

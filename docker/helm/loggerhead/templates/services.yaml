@@ -57,5 +57,8 @@ spec:
     statefulset.kubernetes.io/pod-name: {{ $pod }}
   ports:
     - { name: external, port: 9094, targetPort: external }
+    {{- with get $.Values.settings "loggerhead.acme.http.port" }}
+    - { name: acme, port: 80, targetPort: {{ . }} }
+    {{- end }}
 {{- end }}
 {{- end }}
