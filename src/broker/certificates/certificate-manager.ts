@@ -101,7 +101,10 @@ export class CertificateManager {
     })
     cluster.metadata.onCertificateChange.subscribe(() => clock.soon(() => void this.#tick()))
     await this.#tick()
-    if (hasClients && cluster.metadata.featureLevel >= FeatureLevel.CERTIFICATES)
+    if (cluster.metadata.featureLevel < FeatureLevel.CERTIFICATES) {
+      const text = `${this.#obstacle}. If no listener lets it in, first start with the earlier settings`
+      this.#options.logger.error({ event: 'certificates-stuck' }, `there are no certificates: ${text}`)
+    } else if (hasClients)
       await withinTime(clock, FOUNDING_MS, this.#hasAuthority.promise, () => new Error(), 'authority').catch(
         () => {},
       )
