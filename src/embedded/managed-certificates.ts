@@ -18,7 +18,7 @@ export async function whenCertified({ certificates }: BrokerContext, clock: Cloc
   }
 }
 
-/** Returns what the clients of the first listener must trust. `local` is the authority of the option `tls`. */
+/** Returns what clients of the first listener must trust. `local` is the authority of the option `tls`. */
 export function authorityOf({ config, certificates }: BrokerContext, local: string | undefined) {
   const source = certificateSourceOf(config, config.listeners[0]?.name ?? '')
   if (source === 'file') return local

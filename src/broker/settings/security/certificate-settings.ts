@@ -4,7 +4,7 @@ import { boolean, int, list, long, password, string } from '../setting.ts'
 /** Let's Encrypt allows no more names in the certificates of its newer profiles. */
 export const ACME_NAMES_MAX = 25
 
-/** Of several brokers on one machine, only the first has the port for challenges. It answers for all. */
+/** Settings for all but the first broker of a machine. That one answers the challenges for them. */
 export const NO_CHALLENGE_PORT = { 'loggerhead.acme.http.port': -1, 'loggerhead.acme.tls.port': -1 }
 
 const host = {
