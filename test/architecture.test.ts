@@ -160,7 +160,7 @@ test('a broker loads the Kafka client only when a service needs it', () => {
 test('a start loads the code for certificates that renew themselves only if a setting asks for them', () => {
   const entries = ['cli/commands/start', 'cli/local-cluster/workers-port', 'embedded/embedded-cluster']
   const loaded = loadedWith('src/server/served-broker.ts', ...entries.map(entry => `src/${entry}.ts`))
-  const lazy = /\/acme[/-]|sealed-key|certificate-manager|cluster-authority|challenge-port/
+  const lazy = /\/acme[/-]|sealed-key|certificate-renewer|cluster-authority|challenge-port/
   expect(loaded.filter(path => lazy.test(path))).toEqual([])
   const withJose = product.filter(({ text }) => /^import (?!type)[^']*'jose\b/m.test(text))
   expect(withJose.map(({ path }) => path).filter(path => loaded.includes(path))).toEqual([])

@@ -10,7 +10,7 @@ const POLL_MS = 20
 export async function whenCertified({ certificates }: BrokerContext, clock: Clock): Promise<void> {
   const deadline = clock.mono() + PATIENCE_MS
   for (;;) {
-    const lacking = certificates.manager?.status().find(({ chain }) => chain === undefined)
+    const lacking = certificates.renewer?.status().find(({ chain }) => chain === undefined)
     if (!lacking) return
     if (Math.max(0, (lacking.retryAt ?? 0) - clock.wall()) > deadline - clock.mono())
       throw new Error(`there is no certificate from ${lacking.source}: ${lacking.problem}`)
@@ -22,6 +22,6 @@ export async function whenCertified({ certificates }: BrokerContext, clock: Cloc
 export function authorityOf({ config, certificates }: BrokerContext, local: string | undefined) {
   const source = certificateSourceOf(config, config.listeners[0]?.name ?? '')
   if (source === 'file') return local
-  const authorities = source === 'cluster' ? certificates.manager!.authorities() : []
+  const authorities = source === 'cluster' ? certificates.renewer!.authorities() : []
   return authorities.map(({ chain }) => chain).join('') || undefined
 }

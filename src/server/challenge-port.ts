@@ -37,7 +37,7 @@ export async function openChallengePort(
   }
   const handler: HttpHandler = async ({ url }) => {
     const token = url.startsWith(PATH) ? url.slice(PATH.length) : ''
-    const body = isPlain ? certificates.manager?.acme?.answerHttp(token) : undefined
+    const body = isPlain ? certificates.renewer?.acme?.answerHttp(token) : undefined
     return { status: body ? 200 : 404, headers: { 'content-type': 'text/plain' }, body: body ?? '' }
   }
   const endpoints = [{ scheme: isPlain ? 'http' : 'https', host: '', port } as const]

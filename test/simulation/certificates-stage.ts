@@ -8,7 +8,7 @@
 import { X509Certificate } from 'node:crypto'
 import type { MemoryConnection } from '../../src/base/memory/memory-connection.ts'
 import type { Random } from '../../src/base/random.ts'
-import '../../src/broker/certificates/certificate-manager.ts'
+import '../../src/broker/certificates/certificate-renewer.ts'
 import type { BrokerSettings } from '../../src/embedded/settings.ts'
 import '../../src/server/challenge-port.ts'
 import { useInstantCrypto } from '../support/instant-crypto.ts'
@@ -112,7 +112,7 @@ export class CertificatesStage {
   /** Waits for the end of a fault and of an order, which would otherwise last for days. */
   async #settle(): Promise<void> {
     const isOrdering = (nodeId: number) => {
-      const order = this.managerOf(nodeId).acme?.record.order
+      const order = this.renewerOf(nodeId).acme?.record.order
       return order?.isRunning && order.url
     }
     await this.cluster.until(() => !this.#fault && ![...this.running].some(isOrdering), 600_000)
@@ -122,13 +122,13 @@ export class CertificatesStage {
     return this.cluster.brokers.get(nodeId)!.context
   }
 
-  managerOf(nodeId = this.controller!) {
-    return this.contextOf(nodeId).certificates.manager!
+  renewerOf(nodeId = this.controller!) {
+    return this.contextOf(nodeId).certificates.renewer!
   }
 
   /** Returns the authorities of the cluster. The first one signs. */
   authorities(): X509Certificate[] {
-    return this.managerOf()
+    return this.renewerOf()
       .authorities()
       .map(({ chain }) => new X509Certificate(chain))
   }

@@ -179,7 +179,7 @@ describe('with ACME', () => {
         await stage.pass(MINUTE_MS / 4)
       }
       expect(stage.acme.certificates.map(({ names }) => names.length).slice(0, 2)).toEqual([3, 2])
-      expect(stage.managerOf(1).status()[0]!.leftOut).toEqual({
+      expect(stage.renewerOf(1).status()[0]!.leftOut).toEqual({
         [nameOf(3)]: `${nameOf(3)} does not answer (connection)`,
       })
       // Broker 2 restarts just as the third name works again. Its clients must not pay for that.
@@ -260,7 +260,7 @@ describe('with ACME', () => {
       }
       stage.leap(61 * DAY_MS)
       await stage.pass(1)
-      expect(stage.managerOf().status()[0]!.problem).toContain('a name that is not ordered')
+      expect(stage.renewerOf().status()[0]!.problem).toContain('a name that is not ordered')
     }))
 
   test('an order survives if its finalization arrives twice', () =>
@@ -355,7 +355,7 @@ describe('the passphrase', () => {
 describe("with the cluster's authority", () => {
   const withAuthority = (story: Story, onlyLinks = false) =>
     play({ source: 'cluster', onlyLinks }, stage => story(Object.assign(stage, { stepMsMax: 8 * HOUR_MS })))
-  const rolesOf = (stage: CertificatesStage) => Array.from(stage.managerOf().authorities(), one => one.role)
+  const rolesOf = (stage: CertificatesStage) => Array.from(stage.renewerOf().authorities(), one => one.role)
 
   test('brokers whose clocks are an hour apart renew twice a day, with new keys, and crash meanwhile', () =>
     withAuthority(async stage => {
@@ -383,11 +383,11 @@ describe("with the cluster's authority", () => {
   test('a rotation waits for the operator, and a broker that has missed it follows', () =>
     withAuthority(async stage => {
       await stage.stop(3)
-      await stage.managerOf(1).run('rotate')
+      await stage.renewerOf(1).run('rotate')
       await stage.pass(2 * DAY_MS)
       expect(rolesOf(stage)).toEqual(['current', 'next'])
       stage.trusted = stage.authorities()
-      await stage.managerOf(2).run('switch')
+      await stage.renewerOf(2).run('switch')
       expect(rolesOf(stage)).toEqual(['current', 'retired'])
       stage.trusted = stage.trusted.slice(1)
       await stage.pass(2 * DAY_MS)
@@ -421,12 +421,12 @@ describe("with the cluster's authority", () => {
       for (const years of [20, -6]) {
         stage.setClockError(wrong, years * YEAR_MS)
         await stage.cluster.pause(2_000)
-        await expect(stage.managerOf((wrong % 3) + 1).run('switch')).rejects.toMatchObject({
+        await expect(stage.renewerOf((wrong % 3) + 1).run('switch')).rejects.toMatchObject({
           name: 'KafkaError',
         })
       }
       stage.setClockError(wrong, 0)
-      await stage.managerOf().run('switch')
+      await stage.renewerOf().run('switch')
       await stage.pass(MINUTE_MS)
     }))
 

@@ -19,7 +19,7 @@ import {
   usesAuthority,
   usesSource,
 } from '../settings/security/certificate-sources.ts'
-import type { CertificateManager, ManagedNode } from './certificate-manager.ts'
+import type { CertificateRenewer, ManagedNode } from './certificate-renewer.ts'
 import type { CertificateCommand } from './certificate-status.ts'
 import { type ListenerSettings, ListenerTls, type ManagedCertificate, readStore } from './listener-tls.ts'
 
@@ -53,7 +53,7 @@ export class Certificates {
   /** The certificates of the ports for HTTP and of services, by the name of the port. */
   readonly byPort = new Map<string, ListenerTls>()
   /** Undefined if all certificates come from files. */
-  manager: CertificateManager | undefined
+  renewer: CertificateRenewer | undefined
   readonly #options: CertificatesOptions
   readonly #config: Config
   readonly #hostsOfPorts = new Set<string>()
@@ -88,7 +88,7 @@ export class Certificates {
     const { config, network } = options
     const problems: string[] = []
     const certificates = new Certificates(options)
-    if (usesSource(config, 'acme') || usesAuthority(config)) await certificates.#openManager()
+    if (usesSource(config, 'acme') || usesAuthority(config)) await certificates.#openRenewer()
     const controller = config.quorum?.listener
     for (const listener of allListenersOf(config)) {
       const { name, protocol } = listener
@@ -141,7 +141,7 @@ export class Certificates {
     this.#lend()
   }
 
-  /** Uses the certificate that a worker lends. The supervisor has no metadata, and so no manager. */
+  /** Uses the certificate that a worker lends. The supervisor has no metadata, and so no renewer. */
   borrow(identity: Identity): Promise<void> {
     this.#borrowed = identity
     return this.reread()
@@ -149,10 +149,10 @@ export class Certificates {
 
   /** Returns the check of the certificates that renew themselves. A broker without one is not ready. */
   health(): { name: string; ok: boolean; reason?: string }[] {
-    if (!this.manager) return []
+    if (!this.renewer) return []
     const all = [...this.byListener.values(), ...this.byPort.values()]
     const lacking = all.filter(({ endsAt }) => endsAt === undefined).map(({ listener }) => listener)
-    const reasons = this.manager.status().flatMap(({ source, problem, leftOut }) => {
+    const reasons = this.renewer.status().flatMap(({ source, problem, leftOut }) => {
       const names = Object.keys(leftOut)
       const reason = problem ?? (names.length > 0 ? `${names.join(', ')} left out` : undefined)
       return reason === undefined ? [] : `${source}: ${reason}`
@@ -168,12 +168,12 @@ export class Certificates {
    */
   async start(node: ManagedNode, settings: ListenerSettings): Promise<void> {
     for (const tls of this.byListener.values()) tls.follow(settingsOf(this.#config, tls.listener, settings))
-    await this.manager?.start(node)
+    await this.renewer?.start(node)
   }
 
   /** Carries out the request of an operator. Rejects with a `KafkaError` that says why it cannot. */
   async run(command: CertificateCommand): Promise<void> {
-    if (this.manager) return this.manager.run(command)
+    if (this.renewer) return this.renewer.run(command)
     const text = 'no certificate renews itself here: replace the files, or set loggerhead.certificate'
     throw new KafkaError('INVALID_REQUEST', text)
   }
@@ -191,13 +191,13 @@ export class Certificates {
   }
 
   close(): void {
-    this.manager?.close()
+    this.renewer?.close()
     for (const tls of this.byListener.values()) tls.close()
   }
 
-  async #openManager(): Promise<void> {
+  async #openRenewer(): Promise<void> {
     const { config, disk } = this.#options
-    const { CertificateManager } = await import('./certificate-manager.ts')
+    const { CertificateRenewer } = await import('./certificate-renewer.ts')
     const path = usesSource(config, 'acme') ? config.value('loggerhead.acme.authority') : null
     const read = (file: Buffer) => parseAuthorities(String(file))
     const authorities = path
@@ -206,15 +206,15 @@ export class Certificates {
         })
       : undefined
     const own = { authorities, hosts: () => this.#hosts(), onChange: () => this.reread() }
-    this.manager = new CertificateManager({ ...this.#options, ...own })
+    this.renewer = new CertificateRenewer({ ...this.#options, ...own })
   }
 
   /** `isEarly` says that the listener must work before the cluster has a certificate. */
   #managedOf(listener: string, isEarly: boolean): ManagedCertificate | undefined {
-    const { manager } = this
+    const { renewer } = this
     const source = listener === 'acme' ? 'acme' : certificateSourceOf(this.#config, listener)
     if (source === 'file') return undefined
-    if (!manager) return { source, identity: () => this.#borrowed }
+    if (!renewer) return { source, identity: () => this.#borrowed }
     const needsStandIn = isEarly && !hasKeyStore(settingsOf(this.#config, listener, this.#config), listener)
     // Links have a key store only while they change over. Nodes that still use files accept nothing else.
     if (listener === this.#config.quorum?.listener.name && !needsStandIn)
@@ -223,9 +223,9 @@ export class Certificates {
     return {
       source,
       identity: () =>
-        (source === 'acme' ? manager.acme : manager.authority)?.identity ??
-        (needsStandIn ? manager.standIn : undefined),
-      answerChallenge: answers ? name => manager.acme?.answerTls(name) : undefined,
+        (source === 'acme' ? renewer.acme : renewer.authority)?.identity ??
+        (needsStandIn ? renewer.standIn : undefined),
+      answerChallenge: answers ? name => renewer.acme?.answerTls(name) : undefined,
     }
   }
 

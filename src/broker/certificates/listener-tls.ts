@@ -9,7 +9,7 @@
  *   clients check, and the cluster still needs its replicas.
  * - A renewal that would add a fault is refused, and the old certificate stays in use.
  *
- * A certificate that renews itself was checked by `certificate-manager`. Until the first one arrives, the
+ * A certificate that renews itself was checked by `certificate-renewer`. Until the first one arrives, the
  * listener uses its key store if it has one, and otherwise refuses handshakes.
  */
 import type { Clock, Timer } from '../../base/clock.ts'

@@ -13,14 +13,14 @@ export function certificates({ context: { cluster, certificates } }: Parts) {
   return {
     nodeId: cluster.nodeId,
     certificates: certificateRows(certificates),
-    authorities: certificates.manager?.authorities() ?? [],
-    waitsForSwitch: certificates.manager?.waitsForSwitch ?? false,
+    authorities: certificates.renewer?.authorities() ?? [],
+    waitsForSwitch: certificates.renewer?.waitsForSwitch ?? false,
   }
 }
 
 /** Returns one row for each source that this broker renews, and one for each other certificate. */
-export function certificateRows({ manager, byListener, byPort }: Parts['context']['certificates']) {
-  const managed = manager?.status() ?? []
+export function certificateRows({ renewer, byListener, byPort }: Parts['context']['certificates']) {
+  const managed = renewer?.status() ?? []
   const isManaged = ({ source }: Status) => managed.some(one => one.source === source)
   const keyOf = (status: Status) => (isManaged(status) ? status.source : status.chain)
   const others = [...byListener.values(), ...byPort.values()].flatMap(({ status }) =>

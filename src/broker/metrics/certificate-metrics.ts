@@ -7,7 +7,7 @@ export function registerCertificateMetrics(
   certificates: BrokerContext['certificates'],
 ): void {
   const all = () => [...certificates.byListener.values(), ...certificates.byPort.values()]
-  const managed = () => certificates.manager?.status() ?? []
+  const managed = () => certificates.renewer?.status() ?? []
   const timeOf = (labels: Record<string, string>, ms?: number) => (ms ? { labels, value: ms / 1_000 } : [])
   metrics.gauge(
     'loggerhead_tls_certificate_end_seconds',
@@ -33,6 +33,6 @@ export function registerCertificateMetrics(
   metrics.counter(
     'loggerhead_acme_failed_orders_total',
     'Failed orders of a certificate in the life of the cluster. All brokers report the same number.',
-    () => certificates.manager?.acme?.record.failures ?? 0,
+    () => certificates.renewer?.acme?.record.failures ?? 0,
   )
 }

@@ -65,7 +65,7 @@ export const PeerMethod = {
   PROPOSE_TIERS: numbered(10, FeatureLevel.TIERED_STORAGE),
   /** A command or a query for the leader of a blob log; see `blob-log/calls`. */
   CALL_BLOB_LOG: numbered(11, FeatureLevel.OBJECTS),
-  /** An operator's request to renew or to rotate, for the controller; see `certificate-manager`. */
+  /** An operator's request to renew or to rotate, for the controller; see `certificate-renewer`. */
   CHANGE_CERTIFICATES: numbered(12, FeatureLevel.CERTIFICATES),
 
   /** A client's request of Kafka's protocol, which only the controller serves. */

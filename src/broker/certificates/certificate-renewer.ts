@@ -27,7 +27,7 @@ import { CertificateRecords, type RecordKeeper, type RecordName } from './certif
 import type { AuthorityStatus, CertificateCommand, CertificateStatus } from './certificate-status.ts'
 import { ClusterAuthority } from './cluster-authority.ts'
 
-export interface CertificateManagerOptions extends Pick<World, 'clock' | 'random' | 'network' | 'openDns'> {
+export interface CertificateRenewerOptions extends Pick<World, 'clock' | 'random' | 'network' | 'openDns'> {
   readonly config: Config
   readonly logger: Logger
   /** The certificates of `loggerhead.acme.authority`. */
@@ -45,11 +45,11 @@ const CALL_MS = 10_000
 /** Time for which a new cluster waits for its authority before it lets clients connect. */
 const FOUNDING_MS = 5_000
 
-export class CertificateManager {
+export class CertificateRenewer {
   /** Undefined until the start, and if no listener has this source. */
   acme: AcmeCertificate | undefined
   authority: ClusterAuthority | undefined
-  readonly #options: CertificateManagerOptions
+  readonly #options: CertificateRenewerOptions
   #node: { readonly cluster: ManagedNode; readonly records: CertificateRecords } | undefined
   #standIn: Identity | undefined
   readonly #hasAuthority = Promise.withResolvers<void>()
@@ -61,7 +61,7 @@ export class CertificateManager {
   #timer: Timer | undefined
   #isClosed = false
 
-  constructor(options: CertificateManagerOptions) {
+  constructor(options: CertificateRenewerOptions) {
     this.#options = options
   }
 
