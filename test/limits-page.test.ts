@@ -181,6 +181,11 @@ test('fixed limits have the values of the source', () => {
     ],
     'unknown tagged fields in one place of a request': ['src/protocol/reader.ts', 'UNKNOWN_TAGS_MAX = 64'],
     'client quotas': ['src/cluster/controller/client-quota-alteration.ts', 'CLIENT_QUOTAS_MAX = 10_000'],
+    'names in the certificate from ACME': [
+      'src/broker/settings/security/certificate-settings.ts',
+      'ACME_NAMES_MAX = 25',
+    ],
+    'connections to the port for challenges': ['src/server/challenge-port.ts', 'connectionsMax: 50'],
     'name of a volume, a snapshot or a file system': [
       'src/services/exports/names.ts',
       'NAME_LENGTH_MAX = 63',
