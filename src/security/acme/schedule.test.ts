@@ -75,7 +75,7 @@ test('the first certificate lacks the refused names, and another issuer replaces
   expect(namesToOrder({ certificate, refused: {} }, { ...wish, issuer: 'other' }, 0)).toEqual(['a', 'b'])
 })
 
-test('the wait doubles up to six hours, and begins anew with other settings', () => {
+test('the wait doubles up to six hours, and begins again with other settings', () => {
   let schedule: Schedule = { refused: {} }
   const minutes = Array.from({ length: 2_000 }, () => {
     schedule = { refused: {}, attempt: nextAttempt(schedule, wish, 0, MINUTE) }
