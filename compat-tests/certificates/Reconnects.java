@@ -1,5 +1,5 @@
-// Connects to each broker anew, again and again, and verifies the chain and the name. It prints a line for each
-// try: "ok", or why it has failed. The arguments are a file with the trusted certificate, and the brokers.
+// Connects to each broker again and again, and verifies the chain and the name. It prints a line for each
+// try: "ok", or why it has failed. The arguments are a file with the trusted root, and the brokers.
 import java.util.List;
 import java.util.Map;
 import org.apache.kafka.clients.admin.Admin;

@@ -91,7 +91,7 @@ export class AcmeCluster {
     return this.#ports.get(nodeId)!
   }
 
-  /** Starts all brokers that do not run. Pebble waits for that, because two could order before the third runs. */
+  /** Starts all brokers that do not run. Pebble waits, because two could order before the third runs. */
   async start(): Promise<void> {
     const starts = [...this.#nodes.values()].map(node => node.isRunning || node.start())
     this.pebble.pause = Promise.allSettled(starts)

@@ -1,4 +1,4 @@
-/** Tests which certificate a cluster orders from Pebble, and when: ARI, accounts, profiles, names and keys. */
+/** Tests what a cluster orders from Pebble, and when: ARI, accounts, profiles, names and passphrases. */
 import { randomBytes, type X509Certificate } from 'node:crypto'
 import { describe, expect, test } from 'vitest'
 import { goMissing } from '../support/go.ts'
@@ -83,7 +83,7 @@ describe.skipIf(goMissing)('the authority', { timeout: 300_000 }, () => {
     await cluster.start()
     const old = await cluster.whenServed(NAMES)
     await pebble.stop()
-    await pebble.startAnew()
+    await pebble.startEmpty()
     expect((await cluster.whenServed(NAMES, old)).issuer).not.toBe(old.issuer)
     expect(pebble.counts.accounts).toBe(2)
   })
@@ -96,7 +96,7 @@ describe.skipIf(goMissing)('the authority', { timeout: 300_000 }, () => {
     await cluster.whenLogged(/"error".*renewal-overdue.*has expired.*cannot reach/)
     await restart(cluster)
     await expect(cluster.handshake(1)).rejects.toThrow('certificate has expired')
-    await cluster.pebble.startAnew()
+    await cluster.pebble.startEmpty()
     await restart(cluster, { 'loggerhead.acme.email': 'operator@example.com' })
     await cluster.whenServed(OWN, old)
   })

@@ -1,5 +1,5 @@
 /**
- * Runs Pebble, the ACME server that Let's Encrypt makes for tests, and a name server for it. Pebble is strict,
+ * Runs Pebble, the ACME server that Let's Encrypt makes for tests, and a name server. Pebble is strict,
  * really validates every name of every order, and refuses a fifth of the good nonces.
  *
  *     broker ──► proxy ──► Pebble ──► name server
@@ -92,7 +92,7 @@ export class Pebble {
     const pebble = new Pebble(folder, ports)
     await pebble.#writeFiles(options)
     await once(pebble.#proxy.listen(ports.proxy, '127.0.0.1'), 'listening')
-    await Promise.all([pebble.#startNameServer(), pebble.startAnew()])
+    await Promise.all([pebble.#startNameServer(), pebble.startEmpty()])
     return pebble
   }
 
@@ -138,7 +138,7 @@ export class Pebble {
   }
 
   /** Starts Pebble. It keeps everything in memory, so it knows no account or certificate from before. */
-  async startAnew(): Promise<void> {
+  async startEmpty(): Promise<void> {
     const args = ['-strict', '-config', this.path('pebble.json'), `-dnsserver=${DNS_HOST}:${this.#ports.dns}`]
     const env = { PEBBLE_VA_NOSLEEP: '1', PEBBLE_WFE_NONCEREJECT: '20', PEBBLE_AUTHZREUSE: '0' }
     this.#server = launch(await programOf('pebble'), args, this.path('pebble.log'), { env })

@@ -1,5 +1,5 @@
 /**
- * Lets a certificate of 60 s be renewed ten times, while four clients connect anew all the time. Each of them
+ * Lets a certificate of 60 s be renewed ten times, while four clients reconnect all the time. Each of them
  * verifies the chain and the name. The name is `localhost`, because no other one needs no name server.
  */
 import { spawnSync } from 'node:child_process'
