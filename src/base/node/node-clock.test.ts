@@ -69,3 +69,9 @@ test('a timer keeps the process alive only with `keepsAlive`', () => {
   idle.cancel()
   expect(held()).toBe(before)
 })
+
+test('a deadline that has passed is no negative delay, of which Node would warn', () => {
+  const start = vi.fn()
+  new NodeClock({ source: { ...source, start } }).after(-5, () => {})
+  expect(start.mock.lastCall![0]).toBe(0)
+})

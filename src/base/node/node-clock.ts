@@ -53,7 +53,7 @@ export class NodeClock implements Clock {
       timer = this.#source.start(stepMs, fire, this.#keepsAlive)
     }
     this.#timers++
-    wait(delayMs)
+    wait(Math.max(0, delayMs)) // Node warns of a negative delay
     return {
       cancel: () => {
         end()
