@@ -236,3 +236,21 @@ test.each(['PLAINTEXT', 'SSL'])(
     expect(await runCommand(['topic', 'create', 'orders', '-r', '3', '-b', address])).toMatchObject(CREATED)
   },
 )
+
+test('each node checks a change of its TLS, also if it is not the controller', async () => {
+  const { nodes, cli } = await start(
+    {
+      KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: 'CLIENT:SSL,CONTROLLER:PLAINTEXT',
+      KAFKA_SSL_KEYSTORE_LOCATION: '/server.pem',
+    },
+    { '/server.pem': store('server.pem'), '/authority.pem': store('authority.pem') },
+  )
+  const set = (nodeId: number, text: string) =>
+    cli(`config set broker ${nodeId} ${text}`, ['security.protocol=SSL', ...trust])
+  const own = 'listener.name.client.ssl.'
+  for (const nodeId of nodes.keys())
+    for (const name of [`${own}client.auth`, 'ssl.client.auth'])
+      expect(JSON.stringify(await set(nodeId, `${name}=required`))).toContain('needs the authorities')
+  expect(await set(1, `${own}truststore.location=/authority.pem`)).toMatchObject({ code: 0 })
+  expect(nodes.flatMap(({ log }) => log.lines).join()).not.toContain('setting-without-effect')
+})

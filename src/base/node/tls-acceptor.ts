@@ -41,6 +41,8 @@ export class TlsAcceptor {
   readonly #answer: Answer | null
   #context: TlsContext
   #secureContext: Tls.SecureContext
+  /** Whether `#secureContext` has a trust store. */
+  #hasAuthorities: boolean
 
   /**
    * Throws if the certificates cannot be used. `protocols` has the names of the protocols that the server
@@ -52,6 +54,7 @@ export class TlsAcceptor {
     this.#protocols = protocols
     this.#context = server.context()
     this.#secureContext = secureContextOf(this.#context)
+    this.#hasAuthorities = Boolean(this.#context.authorities)
   }
 
   /**
@@ -83,10 +86,11 @@ export class TlsAcceptor {
       rejectUnauthorized: clientCertificates === 'required',
       ...(this.#protocols.length > 0 && { ALPNProtocols: [...this.#protocols] }),
     }) as ServerSocket
+    const hasAuthorities = this.#hasAuthorities
     const alertFor = clientCertificates === 'none' ? undefined : prepareAlert(socket)
     const { fail, succeed } = watch(socket)
     socket.once('secure', () => {
-      const problem = this.#findCertificateProblem(socket)
+      const problem = this.#findCertificateProblem(socket, hasAuthorities)
       if (problem) {
         const alert = this.#shaking.has(socket) && alertFor?.(problem.code)
         if (alert) accepted.write(alert)
@@ -106,7 +110,7 @@ export class TlsAcceptor {
       this.#tls.failed?.(host, reason)
       socket.destroy()
     }
-    const timer = nodeClock.after(Math.max(0, leftMs), () => fail('the handshake took too long'))
+    const timer = nodeClock.after(leftMs, () => fail('the handshake took too long'))
     socket.on('error', error => {
       fail(reasonOf(error))
       socket.destroy() // Node leaves it open if the error comes after the handshake
@@ -135,6 +139,7 @@ export class TlsAcceptor {
       this.#context = context
       try {
         this.#secureContext = secureContextOf(context)
+        this.#hasAuthorities = Boolean(context.authorities)
       } catch (error) {
         this.#tls.failed?.('', `the new certificates cannot be used: ${reasonOf(error as Error)}`)
       }
@@ -142,7 +147,10 @@ export class TlsAcceptor {
     return this.#secureContext
   }
 
-  #findCertificateProblem(socket: ServerSocket): { code: string; reason: string } | undefined {
+  #findCertificateProblem(
+    socket: ServerSocket,
+    hasAuthorities: boolean,
+  ): { code: string; reason: string } | undefined {
     const { clientCertificates } = this.#tls
     if (clientCertificates === 'none') return undefined
     // A client need not have a certificate if it is only requested. But a wrong one is always refused.
@@ -150,7 +158,10 @@ export class TlsAcceptor {
       return clientCertificates === 'required'
         ? { code: '', reason: 'the client has no certificate' }
         : undefined
-    const error = verdictOn(socket)
+    // Without a trust store, OpenSSL asks the machine's authorities, whose certificates anybody can get.
+    const error = hasAuthorities
+      ? verdictOn(socket)
+      : { code: '', message: 'the listener has no trust store' }
     if (!error) return undefined
     return { code: error.code ?? '', reason: `the client's certificate is not accepted: ${error.message}` }
   }

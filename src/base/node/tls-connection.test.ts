@@ -135,6 +135,15 @@ test.each(['requested', 'required'] as const)(
   },
 )
 
+test("a server without a trust store does not ask the machine's authorities about a client", async () => {
+  const bare = { ...contextOf('server'), authorities: undefined }
+  const { port, reasons } = await serve({ context: () => bare, clientCertificates: 'required' })
+  const alice = certificateText('alice.pem')
+  expect(await ask(port, { key: alice, cert: alice })).toBeUndefined()
+  await until(() => reasons.length > 0)
+  expect(reasons).toEqual([expect.stringContaining('the listener has no trust store')])
+})
+
 test('where a certificate is required, a client without one is refused', async () => {
   const { port, reasons, closes } = await serve({ clientCertificates: 'required' })
   expect(await ask(port)).toBeUndefined()

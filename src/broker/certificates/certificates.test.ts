@@ -194,6 +194,13 @@ describe('on the links between brokers', () => {
 describe('on a listener for clients', () => {
   const forClients = { 'listener.security.protocol.map': 'CLIENT:SSL,CONTROLLER:PLAINTEXT' }
 
+  test('a trust store that a client has set is in force from the start', async () => {
+    const { certificates, tls } = await openStore(issued('localhost'), forClients)
+    const stores = { 'ssl.keystore.location': '/own', 'ssl.truststore.certificates': authority }
+    await certificates.start(undefined as never, loadConfig({ overrides: { ...NODE, ...stores } }))
+    expect(tls.context().authorities).toBe(authority)
+  })
+
   test.each(faulty)('a certificate that %s is a warning at the start', async (_, store, reason) => {
     const { lines } = await openStore(store, forClients)
     expect(lines).toEqual([expect.stringContaining(`to the listener CLIENT may fail: ${reason}`)])

@@ -169,6 +169,7 @@ export class Certificates {
   async start(node: ManagedNode, settings: ListenerSettings): Promise<void> {
     for (const tls of this.byListener.values()) tls.follow(settingsOf(this.#config, tls.listener, settings))
     await this.renewer?.start(node)
+    await this.reread()
   }
 
   /** Carries out the request of an operator. Rejects with a `KafkaError` that says why it cannot. */

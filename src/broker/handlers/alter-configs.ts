@@ -4,19 +4,26 @@
  * Newer clients use IncrementalAlterConfigs instead.
  */
 import { AlterConfigs } from '../../protocol/messages/alter-configs.ts'
+import type { Decoded } from '../../protocol/schema.ts'
 import { alterEach } from '../requests/alteration-responses.ts'
 import { handler } from '../requests/handler.ts'
+import type { Alteration } from '../settings/alter.ts'
 
 export const alterConfigs = handler(AlterConfigs, {
   versions: [0, 2],
   isForController: true,
   notes: 'For all resources except loggers, as in Kafka.',
+  beforeForward: ({ resources }, { broker }) =>
+    broker.alterations.requireCertificates(resources.map(alterationOf)),
   async handle({ resources, validateOnly }, { broker }) {
-    const alterations = resources.map(({ resourceType, resourceName, configs }) => ({
-      resourceType,
-      resourceName,
-      replacement: configs,
-    }))
-    return { responses: await alterEach(alterations, validateOnly, broker) }
+    return { responses: await alterEach(resources.map(alterationOf), validateOnly, broker) }
   },
 })
+
+function alterationOf({
+  resourceType,
+  resourceName,
+  configs,
+}: Decoded<typeof AlterConfigs.request.fields>['resources'][number]): Alteration {
+  return { resourceType, resourceName, replacement: configs }
+}

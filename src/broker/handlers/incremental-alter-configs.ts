@@ -4,8 +4,10 @@
  */
 import { ConfigResource } from '../../cluster/metadata/metadata.ts'
 import { IncrementalAlterConfigs } from '../../protocol/messages/incremental-alter-configs.ts'
+import type { Decoded } from '../../protocol/schema.ts'
 import { alterEach } from '../requests/alteration-responses.ts'
 import { handler } from '../requests/handler.ts'
+import type { Alteration } from '../settings/alter.ts'
 
 export const incrementalAlterConfigs = handler(IncrementalAlterConfigs, {
   versions: [0, 1],
@@ -13,16 +15,22 @@ export const incrementalAlterConfigs = handler(IncrementalAlterConfigs, {
   isForController: ({ resources }) =>
     resources.some(({ resourceType }) => resourceType !== ConfigResource.BROKER_LOGGER),
   notes: 'For topics, brokers, loggers, groups and client metrics.',
+  beforeForward: ({ resources }, { broker }) =>
+    broker.alterations.requireCertificates(resources.map(alterationOf)),
   async handle({ resources, validateOnly }, { broker }) {
-    const alterations = resources.map(({ resourceType, resourceName, configs }) => ({
-      resourceType,
-      resourceName,
-      operations: configs.map(({ name, configOperation, value }) => ({
-        name,
-        operation: configOperation,
-        value,
-      })),
-    }))
-    return { responses: await alterEach(alterations, validateOnly, broker) }
+    return { responses: await alterEach(resources.map(alterationOf), validateOnly, broker) }
   },
 })
+
+function alterationOf({
+  resourceType,
+  resourceName,
+  configs,
+}: Decoded<typeof IncrementalAlterConfigs.request.fields>['resources'][number]): Alteration {
+  const operations = configs.map(({ name, configOperation, value }) => ({
+    name,
+    operation: configOperation,
+    value,
+  }))
+  return { resourceType, resourceName, operations }
+}

@@ -23,9 +23,15 @@ const ELECTION_MS = 3_000
 const RETRY_MS = 20
 
 /** Sends a request to the controller, and returns its response. If that fails, returns an error response. */
-export async function forward(api: AnyApi, request: AnyBody, context: RequestContext): Promise<AnyBody> {
+export async function forward(
+  api: AnyApi,
+  request: AnyBody,
+  context: RequestContext,
+  check?: () => Promise<void> | undefined,
+): Promise<AnyBody> {
   const { broker, session, version, clientId } = context
   try {
+    await check?.()
     return await askController(broker, api, version, session, clientId, request)
   } catch (error) {
     return refuseAll(api, request, context, wireErrorOf(error, broker))

@@ -61,6 +61,8 @@ interface HandlerParts<Request extends Fields, Response extends Fields> {
   encodesParts?: boolean
   /** Whether only the controller can serve this API, or a request. Other brokers pass such requests on. */
   isForController?: boolean | ((request: Decoded<Request>, context: RequestContext) => boolean)
+  /** Checks what the controller cannot. If it rejects, the whole request is refused. */
+  beforeForward?(request: Decoded<Request>, context: RequestContext): Promise<void>
   handle(request: Decoded<Request>, context: RequestContext): Served<Response>
 }
 
@@ -140,7 +142,9 @@ function serveAllowed<Request extends Fields, Response extends Fields>(
   if (!isControllers || !cluster.hasOthers) return parts.handle(request, context)
   const handle = async () => parts.handle(request, context) as PendingResponse
   return (
-    cluster.isController ? serveConfirmed(api, request, context, handle) : forward(api, request, context)
+    cluster.isController
+      ? serveConfirmed(api, request, context, handle)
+      : forward(api, request, context, () => parts.beforeForward?.(request, context))
   ) as Served<Response>
 }
 

@@ -102,8 +102,7 @@ export class ConfigAlterations {
     }
     const rules = this.#rules.get(resourceType)
     if (!rules) throw new KafkaError('INVALID_REQUEST', `Unknown resource type ${resourceType}`)
-    const changesTls = resourceType === ConfigResource.BROKER && this.#changesTls(alteration)
-    if (changesTls) await this.#requireCertificates(alteration)
+    await this.requireCertificates([alteration])
     let altered: Settings = new Map()
     await this.#options.cluster.admin.alterConfigs(
       resourceType,
@@ -121,18 +120,26 @@ export class ConfigAlterations {
     if (validateOnly) return
     const { ignored, certificates } = this.#options
     // A client that sets the same path again wants the broker to read the file again.
-    if (changesTls) await certificates.reread()
+    if (this.#changesTls(alteration)) await certificates.reread()
     if (resourceType === ConfigResource.BROKER) ignored.warnOfBroker(altered)
     if (resourceType === ConfigResource.TOPIC) ignored.warnOfTopic(resourceName, altered)
   }
 
   /** Returns whether an alteration is about TLS on a listener of this broker. */
-  #changesTls({ resourceName, operations, replacement }: Alteration): boolean {
-    if (resourceName !== String(this.#options.cluster.nodeId)) return false
-    return (operations ?? replacement!).some(({ name }) => withoutListener(name)?.startsWith('ssl.'))
+  #changesTls({ resourceType, resourceName, operations, replacement }: Alteration): boolean {
+    if (resourceType !== ConfigResource.BROKER || resourceName !== String(this.#options.cluster.nodeId))
+      return false
+    const isOfTls = (name: string) =>
+      !ONLY_FOR_LISTENERS.test(name) && findMeantSetting(name)?.name.startsWith('ssl.')
+    return (operations ?? replacement!).some(({ name }) => isOfTls(name))
   }
 
-  async #requireCertificates({ operations, replacement }: Alteration): Promise<void> {
+  /** Throws if this broker could not use its new settings for TLS. Only it has the files. */
+  async requireCertificates(alterations: readonly Alteration[]): Promise<void> {
+    const own = alterations.find(one => this.#changesTls(one))
+    if (!own) return
+    requireValues(own)
+    const { operations, replacement } = own
     const { settings, certificates } = this.#options
     const wanted = operations
       ? applyOperations(settings.own, operations, findDynamicSetting)

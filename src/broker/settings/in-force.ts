@@ -251,9 +251,11 @@ export class IgnoredSettings {
 
   warnOfBroker(overrides: ReadonlyMap<string, string>): void {
     for (const name of overrides.keys()) {
-      const entry = findEntry(name)
+      const entry = findEntry(name) ?? findMeantSetting(name)
+      // Of the settings with the prefix of a listener, only those for TLS are followed.
+      const isFollowed = entry?.name === name || (entry?.setting.dynamic && entry.name.startsWith('ssl.'))
       if (!entry) this.#warn(name, 'an unknown setting is kept without effect')
-      else if (entry.ignored) this.#warn(name, 'a setting without effect was set')
+      else if (entry.ignored || !isFollowed) this.#warn(name, 'a setting without effect was set')
     }
   }
 
