@@ -336,14 +336,25 @@ describe('the passphrase', () => {
   test.each([
     { kind: 'is lost costs one certificate', passphrase: 'second', certificates: 2 },
     { kind: 'is called lost but is still set costs nothing', passphrase: 'first', certificates: 1 },
-  ])('that $kind', ({ passphrase, certificates }) =>
+    {
+      kind: 'is called lost but is the old one costs nothing',
+      passphrase: 'second',
+      old: 'first',
+      certificates: 1,
+    },
+  ])('that $kind', ({ passphrase, old = '', certificates }) =>
     withAcme(async stage => {
       await stage.stop(1)
       stage.settings = { ...stage.settings, [PASSPHRASE]: 'second' }
       const refusal = await stage.start(1).catch(String)
       const [, id] = /passphrase\.lost=(\w+)/.exec(refusal!)!
       for (const nodeId of NODES) await stage.stop(nodeId)
-      stage.settings = { ...stage.settings, [PASSPHRASE]: passphrase, [`${PASSPHRASE}.lost`]: id }
+      stage.settings = {
+        ...stage.settings,
+        [PASSPHRASE]: passphrase,
+        [`${PASSPHRASE}.lost`]: id,
+        [`${PASSPHRASE}.old`]: old,
+      }
       await stage.startAll()
       await stage.cluster.pause(15_000)
       await stage.pass(HOUR_MS)
@@ -356,6 +367,13 @@ describe("with the cluster's authority", () => {
   const withAuthority = (story: Story, onlyLinks = false) =>
     play({ source: 'cluster', onlyLinks }, stage => story(Object.assign(stage, { stepMsMax: 8 * HOUR_MS })))
   const rolesOf = (stage: CertificatesStage) => Array.from(stage.renewerOf().authorities(), one => one.role)
+
+  test('rotations in a loop leave ten retired authorities', () =>
+    withAuthority(async stage => {
+      for (let round = 0; round < 12; round++)
+        for (const command of ['rotate', 'switch'] as const) await stage.renewerOf().run(command)
+      expect(rolesOf(stage)).toHaveLength(11)
+    }))
 
   test('brokers whose clocks are an hour apart renew twice a day, with new keys, and crash meanwhile', () =>
     withAuthority(async stage => {

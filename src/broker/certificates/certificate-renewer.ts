@@ -170,8 +170,8 @@ export class CertificateRenewer {
     const { records } = this.#node!
     const lost = this.#options.config.value('loggerhead.certificates.passphrase.lost')
     const key = records.keysOf(name).find(({ passphraseId }) => passphraseId === lost)
-    // If the passphrase is still in use, each new key would be discarded too, and ordered again.
-    return key !== undefined && !(await records.sealer.isCurrent(key))
+    // The setting may be left over. A key that this node can unseal is never lost.
+    return key !== undefined && !(await records.sealer.unseal(name, key).catch(() => false))
   }
 
   async #requireUnsealable(): Promise<void> {
@@ -285,7 +285,8 @@ export class CertificateRenewer {
     const isStale = identity !== undefined && this.#problems.follow !== undefined
     const overdue = isStale || (certificate !== undefined && isOverdue(certificate, now))
     const nextAt = attempt && !order?.isRunning ? attempt.at + attempt.waitMs : 0
-    const idle = nextAt > now ? WAITS_BETWEEN_ORDERS : WAITS_FOR_CONTROLLER
+    const unstarted = this.#node!.cluster.isController ? 'the order is about to begin' : WAITS_FOR_CONTROLLER
+    const idle = nextAt > now ? WAITS_BETWEEN_ORDERS : unstarted
     const isWaiting = order?.isRunning ? 'the order is under way' : idle
     const reasonOf = (name: string, at: number) =>
       at < ACME_NAMES_MAX ? (refused[name] ?? 'it is not ordered yet') : TOO_MANY_NAMES

@@ -31,6 +31,8 @@ export interface ClusterAuthorityOptions {
 
 const RECORD = 'authority'
 const LIFETIME_MS = 86_400_000
+/** Brokers leave an authority at once, so only rotations in a loop lose an entry, and no client needs it. */
+const RETIRED_MAX = 10
 
 export class ClusterAuthority {
   /** The certificate of this broker. Undefined until the cluster has an authority. */
@@ -107,7 +109,10 @@ export class ClusterAuthority {
       throw new KafkaError('INVALID_REQUEST', text)
     }
     const until = this.#options.clock.wall() + LIFETIME_MS + EARLIER_MS
-    const after = { current: next, retired: [...retired, { chain: current.chain, until }] }
+    const after = {
+      current: next,
+      retired: [...retired, { chain: current.chain, until }].slice(-RETIRED_MAX),
+    }
     await this.#commit(record, after, 'is replaced by its successor')
   }
 
