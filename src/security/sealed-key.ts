@@ -21,11 +21,13 @@ export interface SealedKey {
 /** Thrown if a key was sealed with none of the known passphrases. */
 export class PassphraseError extends Error {
   override name = 'PassphraseError'
+  readonly id: string
 
   constructor(id: string) {
     super(
       `the cluster's private keys are sealed with another passphrase (id ${id}): set it as loggerhead.certificates.passphrase, or as loggerhead.certificates.passphrase.old to change to the new one. Keys that never had a passphrase are sealed with loggerhead.cluster.secret. If the passphrase is lost, loggerhead.certificates.passphrase.lost=${id} on all nodes discards these keys`,
     )
+    this.id = id
   }
 }
 

@@ -240,6 +240,8 @@ export class CertificateRenewer {
     }
     await this.authority?.maintain()
     await this.acme?.maintain()
+    const hasBrokers = [...cluster.metadata.registrations.values()].some(one => one.listeners.length > 0)
+    if (hasBrokers && this.acme?.names.length === 0) throw new Error(NO_NAMES)
   }
 
   /** Runs a step of a loop, and logs its error once. The next tick tries again. */
@@ -251,7 +253,10 @@ export class CertificateRenewer {
       // A change of the controller is no fault of the certificates.
       if (this.#isClosed || error instanceof KafkaError) return
       const reason = (error as Error).message
-      if (!Object.values(this.#problems).includes(reason))
+      // The controller is about to discard a key whose passphrase is lost.
+      const lost = this.#options.config.value('loggerhead.certificates.passphrase.lost')
+      const isExpected = error instanceof PassphraseError && error.id === lost
+      if (!isExpected && !Object.values(this.#problems).includes(reason))
         this.#options.logger.error({ event: 'certificates-stuck' }, `certificates are not renewed: ${reason}`)
       this.#problems[loop] = reason
     }

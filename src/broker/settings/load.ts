@@ -191,7 +191,10 @@ export class Config implements SettingsReader {
     problems.push(...loginProblems(listeners, this), ...storeProblems(this), ...findHalfKey(this.given))
     this.listeners = listeners
     this.quorum = quorum
-    problems.push(...certificateProblems(this))
+    const lacks = certificateProblems(this)
+    // A setting that is missing is often there, but misspelled.
+    const unknown = lacks.length > 0 ? ignoredNotices(this).filter(({ text }) => /^unknown/.test(text)) : []
+    problems.push(...lacks, ...unknown.map(({ text }) => text))
     if (problems.length > 0) throw new ConfigError(problems)
     const warnings = [
       ...loginWarnings(listeners, this),

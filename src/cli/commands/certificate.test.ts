@@ -55,7 +55,7 @@ test('other commands trust the printed authorities, before and after a rotation'
   const both = await text('authority')
   expect(await cli('rotate --switch', { isTyped: true, input: 'n\n' })).toMatchObject({ code: 1, lines: [] })
   expect(await connectWith(first)).toBe('')
-  expect(await text('rotate --switch')).toContain('nothing else is needed')
+  expect(await text('rotate --switch')).toContain('After 25 hours, let all clients trust only')
   expect([await connectWith(first), await connectWith(both)]).toEqual([
     expect.stringContaining('--tls-ca'),
     '',

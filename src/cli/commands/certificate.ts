@@ -115,7 +115,10 @@ async function rotate(api: ApiClient, terminal: Terminal, options: Options): Pro
     `  1. let all clients trust the output of: ${terminal.command} certificate authority`,
     `  2. ${terminal.command} certificate rotate --switch`,
   ]
-  const done = 'the brokers take certificates from the new authority; nothing else is needed'
+  const rest = options.switch
+    ? `After 25 hours, let all clients trust only the output of: ${terminal.command} certificate authority`
+    : 'Nothing else is needed'
+  const done = `the brokers take certificates from the new authority. ${rest}`
   await printResult(terminal, options, { authorities, waitsForSwitch }, () =>
     waitsForSwitch ? steps : [done],
   )

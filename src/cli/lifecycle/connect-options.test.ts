@@ -24,6 +24,16 @@ test.each([
     ' -b kafka.example:9092 --tls-ca AUTHORITY.pem',
   ],
   [
+    'no file for a certificate from a public authority',
+    {
+      listeners: 'SSL://localhost:9092',
+      'loggerhead.certificate': 'acme',
+      'loggerhead.certificates.passphrase': 'text',
+      'loggerhead.acme.terms.accepted': true,
+    },
+    ' --tls',
+  ],
+  [
     'a certificate if clients must show one',
     { ...ssl, 'ssl.client.auth': 'required', 'ssl.truststore.location': 'authority.pem' },
     ' --tls-ca AUTHORITY.pem --tls-cert CLIENT.pem',

@@ -20,7 +20,9 @@ export function connectOptions(address: Address, config: Config, certificates?: 
   // The certificate of an operator has the name that clients use, and seldom `localhost`.
   const host = (isEncrypted && !certificates && advertised?.host) || address.host
   const options = brokersOption({ host, port: address.port })
-  if (isEncrypted) options.push(`--tls-ca ${certificates?.authority ?? 'AUTHORITY.pem'}`)
+  const isPublic =
+    config.valueFor(name, 'loggerhead.certificate') === 'acme' && !config.value('loggerhead.acme.authority')
+  if (isEncrypted) options.push(isPublic ? '--tls' : `--tls-ca ${certificates?.authority ?? 'AUTHORITY.pem'}`)
   const countsCertificates = protocol === 'SSL' || (isEncrypted && config.hasOwn(name, 'ssl.client.auth'))
   if (countsCertificates && config.valueFor(name, 'ssl.client.auth') === 'required')
     options.push('--tls-cert CLIENT.pem')

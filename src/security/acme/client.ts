@@ -10,6 +10,7 @@ import type { Clock, Timer } from '../../base/clock.ts'
 import type { HttpClient } from '../../base/http-client/http-client.ts'
 import type { IncomingResponse } from '../../base/http-client/response-parser.ts'
 import { canonicalIp } from '../../base/ip-address.ts'
+import { TlsError } from '../../base/tls.ts'
 
 /** A problem document (RFC 8555, section 6.7). */
 export interface Problem {
@@ -207,12 +208,16 @@ export class AcmeClient {
     if (body) headers.push(['content-type', 'application/jose+json'])
     const request = { method, url: new URL(url), headers, body: Buffer.from(body) }
     const response = await this.#http.send(request, REQUEST_MS).catch((error: Error) => {
-      throw new Error(`cannot reach ${request.url.origin}: ${error.message}`, { cause: error })
+      const isUnknown = error instanceof TlsError && error.problem === 'unknown-authority'
+      const advice = isUnknown ? ': name the file of its root certificate in loggerhead.acme.authority' : ''
+      throw new Error(`cannot reach ${request.url.origin}: ${error.message}${advice}`, { cause: error })
     })
     this.#nonce = response.headers.get('replay-nonce') ?? this.#nonce
     if (response.status < 300) return response
     const isProblem = response.headers.get('content-type')?.includes('json')
-    const problem = isProblem ? jsonOf<Problem>(response) : { detail: `no answer of ACME at ${url}` }
+    const isMissing = url === this.#directoryUrl && response.status < 500
+    const detail = `no answer of ACME at ${url}${isMissing ? ': check loggerhead.acme.directory' : ''}`
+    const problem = isProblem ? jsonOf<Problem>(response) : { detail }
     throw new AcmeError(response.status, problem, this.#retryAfterOf(response))
   }
 

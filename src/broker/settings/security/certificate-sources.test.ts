@@ -59,3 +59,8 @@ test.each<[string, object]>([
     expect.objectContaining({ name: 'ConfigError', problems: [expect.stringContaining(text)] }),
   )
 })
+
+test('a refusal for a missing passphrase points to the setting that is misspelled', () => {
+  const overrides = { ...ALONE, ...CLUSTER, 'loggerhead.certificate.passphrase': 'text' }
+  expect(() => loadConfig({ overrides })).toThrow(/unknown settings.*loggerhead\.certificate\.passphrase/)
+})
