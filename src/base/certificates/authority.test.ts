@@ -30,6 +30,14 @@ test('a signing request has its key, its names and a valid signature', () => {
   )
 })
 
+test.each([
+  ['CN=a.example', ['192.0.2.1', `${'b'.repeat(57)}.example`, 'a.example', 'c.example']],
+  ['', ['2001:db8::1']],
+])('the subject of a signing request is the first name that fits, and no address: "%s"', (subject, hosts) => {
+  const request = signingRequestFor(newPrivateKey(random), hosts)
+  expect(openssl('req -inform DER -noout -subject -nameopt RFC2253', request)).toBe(`subject=${subject}\n`)
+})
+
 test('the answer to TLS-ALPN-01 has the hash of the key authorization in a critical extension', () => {
   const { certificate } = selfSigned(['a.example'], Date.UTC(2030, 0, 1), random, 'token.thumbprint')
   const digest = hash('sha256', 'token.thumbprint').toUpperCase()

@@ -73,6 +73,7 @@ const HOST_NAME_TAG = 0x82
 const HOST_ADDRESS_TAG = 0x87
 
 const VERSION_3 = 2
+const COMMON_NAME_LENGTH_MAX = 64
 /** The bits for signing data, and for signing certificates and lists of revoked ones. */
 const SIGNS_DATA = { bits: 0b1000_0000, unused: 7 }
 const SIGNS_CERTIFICATES = { bits: 0b0000_0110, unused: 1 }
@@ -94,7 +95,10 @@ export function makeCertificate(request: CertificateRequest, sign: (bytes: Buffe
   return toPem('CERTIFICATE', sequence(body, algorithm, bitString(sign(body))))
 }
 
-/** Returns a signing request (RFC 2986), encoded as DER. It has no subject, whose length would be limited. */
+/**
+ * Returns a signing request (RFC 2986), encoded as DER. Its subject is the first name that fits. Without one,
+ * some authorities refuse the request, and others make a certificate that Java refuses.
+ */
 export function makeSigningRequest(
   publicKey: Buffer,
   hosts: readonly string[],
@@ -102,7 +106,13 @@ export function makeSigningRequest(
 ): Buffer {
   const extensions = sequence(extension(Id.HOSTS, sequence(...hosts.map(hostOf))))
   const attributes = tagged(ATTRIBUTES_TAG, sequence(objectId(Id.EXTENSION_REQUEST), set(extensions)))
-  const body = sequence(integer(Buffer.from([0])), sequence(), publicKey, attributes)
+  const name = hosts.find(host => host.length <= COMMON_NAME_LENGTH_MAX && !canonicalIp(host))
+  const body = sequence(
+    integer(Buffer.from([0])),
+    name ? nameOf({ name }) : sequence(),
+    publicKey,
+    attributes,
+  )
   return sequence(body, sequence(objectId(Id.ECDSA_WITH_SHA256)), bitString(sign(body)))
 }
 
@@ -112,7 +122,7 @@ function toPem(label: string, bytes: Buffer): string {
   return `-----BEGIN ${label}-----\n${lines.join('\n')}\n-----END ${label}-----\n`
 }
 
-function nameOf({ name }: NamedKey): Buffer {
+function nameOf({ name }: Pick<NamedKey, 'name'>): Buffer {
   return sequence(set(sequence(objectId(Id.COMMON_NAME), text(name))))
 }
 
