@@ -274,13 +274,47 @@ describe('with ACME', () => {
       expect([stage.acme.orders.length, stage.acme.certificates.length]).toEqual([2, 2])
     }))
 
-  test('an authority that has forgotten the account gets a new one', () =>
-    withAcme(async stage => {
-      stage.acme.accounts.clear()
-      stage.leap(61 * DAY_MS)
-      await stage.pass(HOUR_MS)
-      expect(stage.acme.certificates).toHaveLength(2)
-    }))
+  test.each([
+    ['pending', '0', 'does not answer (connection)'],
+    ['processing', '86400', 'its validation is pending'],
+  ])('a name whose failed challenge stays %s is left out', (status, retryAfter, reason) =>
+    withAcme(
+      async stage => {
+        await recover(stage, 5 * MINUTE_MS)
+        expect(stage.acme.certificates.map(({ names }) => names)).toEqual([[nameOf(1), nameOf(2)]])
+        expect(stage.renewerOf().status()[0]!.leftOut[nameOf(3)]).toContain(reason)
+      },
+      stage => {
+        stage.pointName(3, 'nowhere')
+        stage.excused.add(3)
+        stage.acme.intercept = (_, serve) => {
+          const answer = serve()
+          if (!answer.body?.includes('"invalid"')) return answer
+          const resource = { ...JSON.parse(answer.body), status: 'pending' }
+          for (const one of resource.challenges ?? [])
+            Object.assign(one, { status }, status === 'processing' && { error: undefined })
+          const headers = { ...answer.headers, 'retry-after': retryAfter }
+          return { ...answer, headers, body: JSON.stringify(resource) }
+        }
+      },
+    ),
+  )
+
+  test.each([400, 500])(
+    'an authority that has forgotten the account, and answers %i, gets one again',
+    status =>
+      withAcme(async stage => {
+        stage.acme.accounts.clear()
+        stage.acme.intercept = (_, serve) => {
+          const answer = serve()
+          const isHidden = status === 500 && answer.body?.includes('accountDoesNotExist')
+          return isHidden ? problemOf(500, 'serverInternal') : answer
+        }
+        stage.leap(61 * DAY_MS)
+        await stage.pass(HOUR_MS)
+        expect(stage.acme.certificates).toHaveLength(2)
+      }),
+  )
 
   test.each([20, -20])('a controller whose clock is %i years wrong for a day stops no renewal', years =>
     withAcme(async stage => {

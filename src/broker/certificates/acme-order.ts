@@ -66,6 +66,8 @@ class InvalidOrderError extends Error {
 }
 
 const RECORD = 'acme'
+/** Number of failed attempts in a row after which the account is registered again. */
+const TRUSTING_ATTEMPTS = 3
 /** A token is in Base64 for URLs. It becomes a part of a path, so no other character may pass. */
 const TOKEN = /^[\w-]{1,256}$/
 
@@ -134,12 +136,17 @@ export class AcmeOrder {
         key: await records.sealer.seal(name, newPrivateKey(random)),
       }))
     const key = await records.sealer.unseal(name, stored.key)
-    if ('url' in stored && stored.url) return { key, url: stored.url }
+    const known = 'url' in stored ? stored.url : undefined
+    // Some authorities answer for a forgotten account with any error. A known key only finds its account.
+    const isDoubted = !this.#order.url && this.#record!.attempt!.count > TRUSTING_ATTEMPTS
+    if (known && !isDoubted) return { key, url: known }
     const keyId = config.value('loggerhead.acme.eab.key.id')
     const hmacKey = Buffer.from(config.value('loggerhead.acme.eab.hmac.key') ?? '', 'base64url')
     const email = config.value('loggerhead.acme.email')
-    const url = await client.register(key, email, keyId ? { keyId, hmacKey } : null)
-    await records.replace(name, stored, { ...stored, url })
+    const url = await client
+      .register(key, email, keyId ? { keyId, hmacKey } : null)
+      .catch(error => known ?? Promise.reject(error))
+    if (url !== known) await records.replace(name, stored, { ...stored, url })
     return { key, url }
   }
 
@@ -195,7 +202,7 @@ export class AcmeOrder {
     const pending = []
     for (const url of order.authorizations.slice(0, this.#order.names.length)) {
       const authorization = await client.read<Authorization>(account, url)
-      Object.assign(refused, failureOf(authorization))
+      if (authorization.status === 'invalid') Object.assign(refused, failureOf(authorization))
       if (authorization.status !== 'pending' || order.status !== 'pending') continue
       const ordered = nameOf(authorization)
       // The name reaches the program that changes the zone.
@@ -220,7 +227,7 @@ export class AcmeOrder {
     await this.#addDnsRecords(pending)
     for (const { offer } of pending) if (offer.status === 'pending') await client.post(account, offer.url, {})
     for (const { url } of pending)
-      Object.assign(refused, failureOf(await client.read<Authorization>(account, url, 'pending')))
+      Object.assign(refused, failureOf(await client.poll(account, url, isValidating)))
     requireNone(refused)
   }
 
@@ -309,11 +316,21 @@ function nameOf({ identifier, wildcard }: Authorization): string {
   return `${wildcard ? '*.' : ''}${identifier.value}`
 }
 
-/** Returns the name of an authorization with the reason, if its validation has failed. */
+/** Some authorities note the error in the challenge, try no more, and leave the authorization pending. */
+function isValidating({ status, challenges }: Authorization): boolean {
+  return status === 'pending' && !challenges.some(one => one.error && /pending|invalid/.test(one.status))
+}
+
+/** Returns the name of an authorization with the reason, unless it is valid. */
 function failureOf(authorization: Authorization): Refusals {
-  if (authorization.status !== 'invalid') return {}
+  if (authorization.status === 'valid') return {}
   const problem = authorization.challenges.find(({ error }) => error)?.error
-  return { [nameOf(authorization)]: describeProblem(problem ?? {}) }
+  return {
+    [nameOf(authorization)]: describeProblem({
+      detail: `its validation is ${authorization.status}`,
+      ...problem,
+    }),
+  }
 }
 
 /** Returns the names that a problem is about. For a single name, authorities only quote it in the text. */

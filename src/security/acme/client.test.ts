@@ -52,6 +52,18 @@ test.each<[string, SinkAction, string]>([
   }),
 )
 
+test('a relative Location leads to the account and the order', () =>
+  play(async ({ client, server, register }) => {
+    server.intercept = (_, serve) => {
+      const { headers, ...answer } = serve()
+      const location = headers?.location?.replace(`https://${ACME_HOST}`, '')
+      return { ...answer, headers: { ...headers, ...(location && { location }) } }
+    }
+    const account = await register()
+    const url = await client.order(account, ['a.example'], {})
+    expect(await client.read(account, url)).toMatchObject({ status: 'pending' })
+  }))
+
 test('an authority that never sends a nonce is not asked forever', () =>
   play(async ({ server, register }) => {
     server.intercept = (_, serve) => ({ ...serve(), headers: { 'content-type': 'application/json' } })
@@ -84,9 +96,9 @@ test.each([
 )
 
 test.each([
-  ['100', 3],
-  ['0', 35],
-  ['99999', 1],
+  ['100', 4],
+  ['0', 36],
+  ['99999', 2],
 ])('an order that stays busy with Retry-After: %s is read %i times in five minutes', (text, count) =>
   play(async ({ client, answer, register }) => {
     const account = await register()

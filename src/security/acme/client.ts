@@ -122,7 +122,7 @@ export class AcmeClient {
       contact: email ? [`mailto:${email}`] : undefined,
       externalAccountBinding: (await binding) ?? undefined,
     }
-    return locationOf(await this.post({ key }, url, account))
+    return locationOf(await this.post({ key }, url, account), url)
   }
 
   /** Creates an order, and returns its URL. `replaces` is the id of the certificate that it renews. */
@@ -135,7 +135,7 @@ export class AcmeClient {
     const identifiers = names.map(value => ({ type: canonicalIp(value) ? 'ip' : 'dns', value }))
     const replaces = renewalInfo && wishes.replaces
     try {
-      return locationOf(await this.post(account, newOrder, { identifiers, ...wishes, replaces }))
+      return locationOf(await this.post(account, newOrder, { identifiers, ...wishes, replaces }), newOrder)
     } catch (error) {
       // An order that was lost in a crash may have replaced the certificate already.
       if (!replaces || !(error instanceof AcmeError) || !error.isFinal) throw error
@@ -145,13 +145,20 @@ export class AcmeClient {
 
   /** Reads an order or an authorization, again and again while its status is one of `busy`. */
   async read<T extends Order | Authorization>(account: Account, url: string, ...busy: string[]): Promise<T> {
+    const resource = await this.poll<T>(account, url, ({ status }) => busy.includes(status))
+    if (busy.includes(resource.status)) throw new Error(`${url} is still ${resource.status}`)
+    return resource
+  }
+
+  /** Like `read`, but returns the last state if the time is up. */
+  async poll<T>(account: Account, url: string, isBusy: (resource: T) => boolean): Promise<T> {
     const deadline = this.#clock.mono() + POLL_MS.total
     for (let pauseMs = POLL_MS.first; ; pauseMs = Math.min(2 * pauseMs, POLL_MS.max)) {
       const response = await this.post(account, url)
       const resource = jsonOf<T>(response)
-      if (!busy.includes(resource.status)) return resource
-      const waitMs = Math.max(pauseMs, this.#retryAfterOf(response) ?? 0)
-      if (this.#clock.mono() + waitMs > deadline) throw new Error(`${url} is still ${resource.status}`)
+      const leftMs = Math.floor(deadline - this.#clock.mono())
+      if (!isBusy(resource) || leftMs <= 0) return resource
+      const waitMs = Math.min(leftMs, Math.max(pauseMs, this.#retryAfterOf(response) ?? 0))
       await new Promise<void>(end => {
         this.#pause = { timer: this.#clock.after(waitMs, end, 'acme-poll'), end }
       })
@@ -247,10 +254,11 @@ function publicKeyOf(key: string): JWK {
   return createPublicKey(key).export({ format: 'jwk' }) as JWK
 }
 
-function locationOf({ headers }: IncomingResponse): string {
+function locationOf({ headers }: IncomingResponse, base: string): string {
   const location = headers.get('location')
   if (location === undefined) throw new Error('the answer of the authority lacks the header Location')
-  return location
+  // The authority compares the URL of an account as a text, so an absolute one must stay as it is.
+  return URL.canParse(location) ? location : new URL(location, base).href
 }
 
 function jsonOf<T>({ body }: IncomingResponse): T {
