@@ -276,8 +276,9 @@ describe('with ACME', () => {
 
   test.each([
     ['pending', '0', 'does not answer (connection)'],
+    ['pending', 'no response', 'does not answer (connection)'],
     ['processing', '86400', 'its validation is pending'],
-  ])('a name whose failed challenge stays %s is left out', (status, retryAfter, reason) =>
+  ])('a name whose failed challenge stays %s (%s) is left out', (status, retryAfter, reason) =>
     withAcme(
       async stage => {
         await recover(stage, 5 * MINUTE_MS)
@@ -287,8 +288,10 @@ describe('with ACME', () => {
       stage => {
         stage.pointName(3, 'nowhere')
         stage.excused.add(3)
-        stage.acme.intercept = (_, serve) => {
+        stage.acme.intercept = (step, serve) => {
           const answer = serve()
+          const isOfName = step === 'challenge' && answer.body?.includes(nameOf(3))
+          if (isOfName && retryAfter === 'no response') return 'trickle'
           if (!answer.body?.includes('"invalid"')) return answer
           const resource = { ...JSON.parse(answer.body), status: 'pending' }
           for (const one of resource.challenges ?? [])

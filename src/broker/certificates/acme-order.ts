@@ -225,7 +225,11 @@ export class AcmeOrder {
       .filter(one => !known.some(({ token }) => token === one.token))
     await this.#commit({ order: { ...this.#order, challenges: [...known, ...added] } })
     await this.#addDnsRecords(pending)
-    for (const { offer } of pending) if (offer.status === 'pending') await client.post(account, offer.url, {})
+    for (const { offer, challenge } of pending) {
+      // Some authorities validate before they respond, and only an earlier attempt's error shows the result.
+      const hasFailed = offer.error && !added.includes(challenge)
+      if (offer.status === 'pending' && !hasFailed) await client.post(account, offer.url, {})
+    }
     for (const { url } of pending)
       Object.assign(refused, failureOf(await client.poll(account, url, isValidating)))
     requireNone(refused)
