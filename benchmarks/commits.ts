@@ -10,9 +10,10 @@
  * Two starts of the same build can differ by 5 % for their whole life. More rounds do not average that out,
  * but `--starts` does.
  */
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { type Broker, prepareBroker, unsynced } from './brokers.ts'
 import { median } from './finding.ts'
@@ -22,7 +23,8 @@ import { chooseLoads } from './loads.ts'
 import { settleDisk } from './machine.ts'
 
 const usage = `npm run bench -- commits --base REF [options]
-  --loads a,b     small, wide, batches, bulk, fetch, tail, classic (all but fetch)
+  --loads a,b     small, wide, batches, bulk, fetch, tail, classic (all but fetch),
+                  and start, which compares the time of a start and the idle memory
   --rounds N      pairs of runs (10)
   --starts N      repeats all rounds this often, each time with new processes (1)
   --seconds N     seconds of a run (3)
@@ -48,22 +50,48 @@ const { values } = parseArgs({
 })
 
 type Loads = ReturnType<typeof chooseLoads>
-/** The CPU time per request in microseconds, in each round. */
+/** A figure of each round. For a load, it is the CPU time per request in microseconds. */
 type Samples = [now: number[], base: number[]]
 
-async function startBuild(parent: string): Promise<Broker> {
+const BUILDS = ['now', 'base']
+const IDLE_MS = 3_000
+
+function prepareBuild(parent: string): Promise<Broker> {
   const settings = { 'group.initial.rebalance.delay.ms': '0', ...(values.unsynced && unsynced) }
-  const broker = await prepareBroker(
-    'broker',
-    { kind: 'loggerhead', settings, nodes: values.cluster ? 3 : 1 },
-    parent,
-  )
-  await broker.start()
-  return broker
+  return prepareBroker('broker', { kind: 'loggerhead', settings, nodes: values.cluster ? 3 : 1 }, parent)
+}
+
+/** Starts each build with an empty folder in each round. The first round only warms the caches. */
+async function compareStarts(folder: string): Promise<[string, Samples][]> {
+  const [times, memory]: [Samples, Samples] = [
+    [[], []],
+    [[], []],
+  ]
+  for (let round = -1; round < Number(values.rounds); round++) {
+    for (const index of round % 2 === 0 ? [0, 1] : [1, 0]) {
+      const broker = await prepareBuild(join(folder, BUILDS[index]!))
+      try {
+        await settleDisk(folder)
+        const startMs = await broker.start()
+        await sleep(IDLE_MS)
+        const status = await readFile(`/proc/${broker.pids[0]}/status`, 'utf8')
+        if (round < 0) continue
+        times[index]!.push(startMs)
+        memory[index]!.push(Number(/VmRSS:\s+(\d+)/.exec(status)![1]) / 1_024)
+      } finally {
+        await broker.remove()
+      }
+    }
+  }
+  return [
+    ['start (ms)', times],
+    ['idle memory (MiB)', memory],
+  ]
 }
 
 async function main(base: string): Promise<number> {
-  const chosen = chooseLoads(values.loads.split(','))
+  const names = values.loads.split(',')
+  const chosen = chooseLoads(names.filter(name => name !== 'start'))
   const folder = await mkdtemp(join(values.folder, 'loggerhead-commits-'))
   const brokers: Broker[] = []
   try {
@@ -72,11 +100,13 @@ async function main(base: string): Promise<number> {
     await installCommit(join(folder, 'base'), base)
     const samples = new Map(chosen.map(({ name }) => [name, [[], []] as Samples]))
     for (let start = 0; start < Number(values.starts); start++) {
-      for (const name of ['now', 'base']) brokers.push(await startBuild(join(folder, name)))
+      for (const name of BUILDS) brokers.push(await prepareBuild(join(folder, name)))
+      for (const broker of brokers) await broker.start()
       for (const one of chosen) await alternate(one, brokers, folder, samples.get(one.name)!)
       for (const broker of brokers.splice(0)) await broker.remove()
     }
-    return compareLoads(samples)
+    const starts = names.includes('start') ? await compareStarts(folder) : []
+    return compareLoads(new Map([...samples, ...starts]))
   } finally {
     for (const broker of brokers) await broker.remove()
     await rm(folder, { recursive: true, force: true })
