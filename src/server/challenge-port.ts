@@ -4,7 +4,7 @@
  * takes its connections from the reserve, so that a flood of Kafka's clients cannot stop a renewal.
  */
 import type { Http1Limits, HttpHandler } from '../base/http.ts'
-import { bindEndpoints, type OpenPort, type PortContext, type PortTexts } from './port.ts'
+import { bindEndpoints, type OpenPort, type PortContext, PortError, type PortTexts } from './port.ts'
 
 const PATH = '/.well-known/acme-challenge/'
 const LIMITS: Http1Limits = { connectionsMax: 50, requestMs: 10_000 }
@@ -24,8 +24,14 @@ export async function openChallengePort(
   const port = config.value(setting)
   if (challenge === 'dns-01' || port < 0) return undefined
   const answering = Object.keys(others).filter(name => certificates.byPort.get(name)?.answerChallenge)
-  const shared = [...config.listeners, ...answering.flatMap(name => others[name]!)]
-  if (!isPlain && port > 0 && shared.some(one => one.port === port)) return undefined
+  if (!isPlain && answering.some(name => others[name]!.some(one => one.port === port))) return undefined
+  // Kafka's listeners are not bound yet, so the operating system would blame them for the conflict.
+  const listener = config.listeners.find(one => port > 0 && one.port === port)
+  if (listener && certificates.byListener.get(listener.name)?.answerChallenge) return undefined
+  if (listener)
+    throw new PortError(
+      `${setting}=${port} is the port of the listener ${listener.name}, which cannot answer ${challenge}: choose another port, or another loggerhead.acme.challenge`,
+    )
   const texts: PortTexts = {
     tlsSetting: setting,
     notServed: `the challenge ${challenge} is not answered here`,

@@ -37,7 +37,7 @@ export class PortError extends Error {
 export interface PortContext extends Pick<ListenerTlsOptions, 'clock' | 'logger'> {
   readonly config: Config
   readonly http: HttpServer
-  readonly certificates: Pick<Certificates, 'openPort' | 'byPort' | 'renewer'>
+  readonly certificates: Pick<Certificates, 'openPort' | 'byListener' | 'byPort' | 'renewer'>
   readonly limiter: Pick<ConnectionLimiter, 'admitTo' | 'admitFromReserve'>
   /** The names that clients may have in `Host`, from `hostNamesOf`. */
   readonly hostNames: readonly string[]

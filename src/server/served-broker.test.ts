@@ -326,3 +326,15 @@ test('with access rules, only users who may describe the cluster read the metric
   expect([await statusOf('/health/live'), await statusOf('/health/ready')]).toEqual([200, 200])
   await served.close()
 })
+
+test('a listener that cannot answer a challenge must not have its port', async () => {
+  const settings = {
+    listeners: 'PLAINTEXT://127.0.0.1:8443',
+    'loggerhead.certificate': 'acme',
+    'loggerhead.certificates.passphrase': 'secret',
+    'loggerhead.acme.terms.accepted': 'true',
+    'loggerhead.acme.challenge': 'tls-alpn-01',
+    'loggerhead.acme.tls.port': 8443,
+  }
+  await expect(start(settings)).rejects.toThrow('=8443 is the port of the listener PLAINTEXT')
+})

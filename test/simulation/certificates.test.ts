@@ -6,7 +6,13 @@
  */
 import { describe, expect, test } from 'vitest'
 import { byEffort } from '../support/effort.ts'
-import { DAY_MS, HOUR_MS, problemOf, type SignedCertificate } from '../support/memory-acme-server.ts'
+import {
+  DAY_MS,
+  DIRECTORY,
+  HOUR_MS,
+  problemOf,
+  type SignedCertificate,
+} from '../support/memory-acme-server.ts'
 import { forEachSeed } from '../support/seeds.ts'
 import { CertificatesStage, nameOf, type StageOptions } from './certificates-stage.ts'
 
@@ -330,6 +336,27 @@ describe('with ACME', () => {
       expect(stage.acme.certificates.length).toBeLessThanOrEqual(3)
     }),
   )
+
+  test('an operator can renew although an order with an earlier profile was left unfinished', () =>
+    withAcme(async stage => {
+      const { cluster } = stage.contextOf(stage.controller!)
+      const { record } = stage.renewerOf().acme!
+      const { names, key } = record.certificate!
+      const order = {
+        names,
+        key,
+        issuer: 'other',
+        createdAt: 0,
+        url: DIRECTORY,
+        isRunning: true,
+        challenges: [],
+      }
+      const change = { type: 'certificate', name: 'acme', value: { ...record, order } } as const
+      await cluster.admin.changeAccess(() => ({ changes: [change], result: undefined }))
+      await stage.renewerOf().run('renew')
+      await stage.cluster.pause(MINUTE_MS / 2)
+      expect(stage.acme.certificates).toHaveLength(2)
+    }))
 
   test('brokers start with their certificate while the authority is down, and renew an expired one', () =>
     withAcme(async stage => {

@@ -25,7 +25,7 @@ import { type Identity, parseIdentity } from '../../security/key-store/key-store
 import type { Config } from '../settings/load.ts'
 import { ACME_NAMES_MAX } from '../settings/security/certificate-settings.ts'
 import { certificateSourceOf } from '../settings/security/certificate-sources.ts'
-import { AcmeOrder } from './acme-order.ts'
+import { AcmeOrder, isUnderWay } from './acme-order.ts'
 import type { AcmeRecord, CertificateRecords } from './certificate-records.ts'
 
 export interface AcmeCertificateOptions extends Pick<World, 'clock' | 'random' | 'network' | 'openDns'> {
@@ -115,9 +115,8 @@ export class AcmeCertificate {
     const wish = this.#wish()
     const isSettled = this.#isSettled(record, wish)
     const names = namesToOrder(record, wish, clock.wall())
-    const isRunning = record.order?.isRunning && record.order.url && record.order.issuer === wish.issuer
     const mayBegin = mayAttempt(record, wish, clock.wall(), config.value('loggerhead.acme.retry.ms'))
-    if (isRunning || (names.length > 0 && isSettled && mayBegin)) {
+    if (isUnderWay(record, wish) || (names.length > 0 && isSettled && mayBegin)) {
       const { signal } = this.#stopping
       await this.#connect(open => new AcmeOrder({ ...this.#options, ...open, wish, signal }).run(names))
     } else if (!isDue(record, wish, clock.wall())) await this.#askWhenToRenew(record)
@@ -127,7 +126,7 @@ export class AcmeCertificate {
   async renew(): Promise<void> {
     const { records, clock } = this.#options
     const record = records.read(RECORD)
-    if (!record || (record.order?.isRunning && record.order.url)) return
+    if (!record || isUnderWay(record, this.#wish())) return
     const { certificate, attempt } = record
     await records.replace(RECORD, record, {
       ...record,

@@ -2,9 +2,11 @@
  * One attempt of the controller to get the cluster's certificate by ACME. It commits before each step that
  * the authority remembers, so a successor continues the same order:
  *
- *     commit            the attempt,   the account's key     the order's     the challenges    the certificate
- *                       the new key    and its URL           URL
- *     the authority                 newAccount ─┘   newOrder ─┘       validates ─┘ finalize ─┘
+ *     commit                              then
+ *     the attempt, and the new key        open the account, whose key is committed too; newOrder
+ *     the order's URL                     read the authorizations
+ *     the challenges                      let the authority validate, finalize, download and check
+ *     the certificate
  *
  * A crash between `newOrder` and the next commit loses an order, which has cost no certificate yet.
  */
@@ -104,7 +106,7 @@ export class AcmeOrder {
     const { config, records, clock, random, wish } = this.#options
     const record = this.#record ?? { refused: {}, failures: 0 }
     const { order, attempt } = record
-    if (order?.url && order.isRunning && order.issuer === wish.issuer) return
+    if (isUnderWay(record, wish)) return
     const now = clock.wall()
     const isKept =
       order?.url && attempt?.settingsHash === wish.settingsHash && mayContinue(record, order.createdAt, now)
@@ -314,6 +316,11 @@ export class AcmeOrder {
     this.#options.signal.throwIfAborted()
     this.#record = await this.#options.records.replace(RECORD, this.#record, { ...this.#record!, ...change })
   }
+}
+
+/** Returns whether an attempt was interrupted or still runs, and a controller with this wish continues it. */
+export function isUnderWay({ order }: AcmeRecord, wish: Wish): boolean {
+  return order?.url !== undefined && order.isRunning && order.issuer === wish.issuer
 }
 
 function nameOf({ identifier, wildcard }: Authorization): string {
