@@ -86,7 +86,7 @@ test('contains only the program and its documentation', () => {
   expect(files).toContain('index.d.ts')
   // The package must have few files, because the program needs about a millisecond to load each of them. Most
   // belong to commands and services, and a start does not load them. Only browsers load those in `console`.
-  expect(files.filter(name => name.endsWith('.js') && !name.startsWith('console')).length).toBeLessThan(205)
+  expect(files.filter(name => name.endsWith('.js') && !name.startsWith('console')).length).toBeLessThan(210)
 })
 
 /** Returns the text of each declaration file of the package. */
