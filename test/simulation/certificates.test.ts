@@ -337,6 +337,38 @@ describe('with ACME', () => {
     }),
   )
 
+  test('requests to renew succeed beside other commits, and one in a new order does not disturb it', () =>
+    withAcme(async stage => {
+      const { acme } = stage
+      const renew = () => stage.renewerOf().run('renew')
+      acme.intercept = (step, serve) => {
+        if (step === 'new-order') void renew()
+        return serve()
+      }
+      await Promise.all([renew(), renew()])
+      await stage.cluster.pause(MINUTE_MS / 2)
+      expect([acme.orders.length, acme.certificates.length]).toEqual([2, 2])
+    }))
+
+  test('a request to renew is not lost in an attempt to add a name, which fails', () =>
+    withAcme(async stage => {
+      const { acme } = stage
+      const { cluster } = stage.contextOf(stage.controller!)
+      const { record } = stage.renewerOf().acme!
+      const certificate = { ...record.certificate!, names: [nameOf(1), nameOf(2)] }
+      const value = { ...record, certificate, attempt: undefined }
+      acme.reuseMs = 0
+      stage.pointName(3, 'nowhere')
+      acme.intercept = (step, serve) => {
+        if (step === 'new-order' && acme.orders.length === 1) void stage.renewerOf().run('renew')
+        return serve()
+      }
+      const changes = [{ type: 'certificate', name: 'acme', value }] as const
+      await cluster.admin.changeAccess(() => ({ changes, result: undefined }))
+      await stage.cluster.pause(2 * MINUTE_MS)
+      expect(acme.certificates).toHaveLength(2)
+    }))
+
   test('an operator can renew although an order with an earlier profile was left unfinished', () =>
     withAcme(async stage => {
       const { cluster } = stage.contextOf(stage.controller!)

@@ -47,6 +47,8 @@ export class AcmeCertificate {
   readonly #options: AcmeCertificateOptions
   readonly #stopping = new AbortController()
   #chain: string | undefined
+  /** Undefined unless an attempt runs on this node. */
+  #ordering: Promise<void> | undefined
   /** The certificates for TLS-ALPN-01. They end with their challenge. */
   readonly #answers = new WeakMap<object, KeyAndCertificate>()
   /** The names and the nodes as this broker has last seen them, and since when. */
@@ -118,15 +120,24 @@ export class AcmeCertificate {
     const mayBegin = mayAttempt(record, wish, clock.wall(), config.value('loggerhead.acme.retry.ms'))
     if (isUnderWay(record, wish) || (names.length > 0 && isSettled && mayBegin)) {
       const { signal } = this.#stopping
-      await this.#connect(open => new AcmeOrder({ ...this.#options, ...open, wish, signal }).run(names))
+      this.#ordering = this.#connect(open =>
+        new AcmeOrder({ ...this.#options, ...open, wish, signal }).run(names),
+      ).finally(() => {
+        this.#ordering = undefined
+      })
+      await this.#ordering
     } else if (!isDue(record, wish, clock.wall())) await this.#askWhenToRenew(record)
   }
 
   /** Makes the certificate due, and ends the wait for the next attempt. Only the controller calls this. */
   async renew(): Promise<void> {
     const { records, clock } = this.#options
+    const chain = this.record.certificate?.chain
+    // A commit would make a running attempt lose its order. One that only adds a name may bring nothing.
+    if (!isDue(this.record, this.#wish(), clock.wall())) await this.#ordering
     const record = records.read(RECORD)
-    if (!record || isUnderWay(record, this.#wish())) return
+    if (!record || record.certificate?.chain !== chain || this.#ordering || isUnderWay(record, this.#wish()))
+      return
     const { certificate, attempt } = record
     await records.replace(RECORD, record, {
       ...record,

@@ -68,6 +68,9 @@ export type RecordKeeper = Pick<Cluster, 'metadata'> & {
   readonly admin: Pick<Cluster['admin'], 'changeAccess'>
 }
 
+const CONFLICT = 'INVALID_UPDATE_VERSION'
+const CONFLICT_TRIES = 5
+
 export class CertificateRecords {
   readonly sealer: KeySealer
   readonly #cluster: RecordKeeper
@@ -98,7 +101,7 @@ export class CertificateRecords {
     await admin.changeAccess(() => {
       metadata.requireLevel(FeatureLevel.CERTIFICATES)
       if (JSON.stringify(this.read(name)) !== JSON.stringify(before))
-        throw new KafkaError('INVALID_UPDATE_VERSION', 'the certificates have changed meanwhile: try again')
+        throw new KafkaError(CONFLICT, 'the certificates have changed meanwhile: try again')
       return { changes: [{ type: 'certificate', name, value: after }], result: undefined }
     })
     return after
@@ -121,5 +124,16 @@ export class CertificateRecords {
     const after = JSON.stringify(before, (_, part) => resealed.get(part) ?? part)
     await this.replace(name, before, JSON.parse(after))
     return true
+  }
+}
+
+/** Runs a change that reads its record first, and repeats it if another commit has come in between. */
+export async function retryOnConflict(change: () => Promise<void>): Promise<void> {
+  for (let tries = 1; ; tries++) {
+    try {
+      return await change()
+    } catch (error) {
+      if (!(error instanceof KafkaError && error.error === CONFLICT && tries < CONFLICT_TRIES)) throw error
+    }
   }
 }

@@ -23,7 +23,12 @@ import { type Config, ConfigError } from '../settings/load.ts'
 import { ACME_NAMES_MAX } from '../settings/security/certificate-settings.ts'
 import { usesAuthority, usesSource } from '../settings/security/certificate-sources.ts'
 import { AcmeCertificate } from './acme-certificate.ts'
-import { CertificateRecords, type RecordKeeper, type RecordName } from './certificate-records.ts'
+import {
+  CertificateRecords,
+  type RecordKeeper,
+  type RecordName,
+  retryOnConflict,
+} from './certificate-records.ts'
 import type { AuthorityStatus, CertificateCommand, CertificateStatus } from './certificate-status.ts'
 import { ClusterAuthority } from './cluster-authority.ts'
 
@@ -96,7 +101,7 @@ export class CertificateRenewer {
       throw error instanceof PassphraseError ? new ConfigError([error.message]) : error
     })
     cluster.peers.handle(PeerMethod.CHANGE_CERTIFICATES, async ({ body }) => {
-      await this.#serve(String(body) as CertificateCommand)
+      await retryOnConflict(() => this.#serve(String(body) as CertificateCommand))
       return Buffer.alloc(0)
     })
     cluster.metadata.onCertificateChange.subscribe(() => clock.soon(() => void this.#tick()))

@@ -79,11 +79,14 @@ async function renew(api: ApiClient, terminal: Terminal, options: Options): Prom
   const { certificates } = await api.send<Report>('GET', PATH)
   const before = new Map(certificates.map(one => [one.source, one]))
   const deadline = clock.mono() + waitMs
-  for (let report = await api.send<Report>('POST', `${PATH}/renew`); ; report = await api.send('GET', PATH)) {
+  const asked = await api.send<Report>('POST', `${PATH}/renew`)
+  // An earlier attempt may have failed meanwhile.
+  const failuresIn = (report: Report) => Math.max(...report.certificates.map(one => one.failedOrders ?? 0))
+  for (let report = asked; ; report = await api.send('GET', PATH)) {
     const old = report.certificates.filter(
       ({ source, serialNumber }) => source !== 'file' && serialNumber === before.get(source)?.serialNumber,
     )
-    const hasFailed = old.some(one => one.failedOrders! > before.get(one.source)!.failedOrders!)
+    const hasFailed = failuresIn(report) > failuresIn(asked)
     if (old.length > 0 && !hasFailed && clock.mono() < deadline) {
       terminal.progress('waiting for the new certificate')
       await pause(clock, POLL_MS)
