@@ -9,8 +9,8 @@
  * share of one processor core (`docs/decisions/0030-counting-keys.md`).
  */
 import { type Clock, nextTurn, TurnBudget, waitAtMost } from '../base/clock.ts'
+import { HyperLogLog } from '../base/collections/hyper-log-log.ts'
 import type { Disk } from '../base/disk.ts'
-import { HyperLogLog } from '../base/hyper-log-log.ts'
 import type { Logger } from '../base/logger.ts'
 import { Semaphore } from '../base/semaphore.ts'
 import type { Cluster } from '../cluster/cluster.ts'

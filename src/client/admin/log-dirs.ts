@@ -3,7 +3,7 @@
  * between directories.
  */
 
-import { HyperLogLog } from '../../base/hyper-log-log.ts'
+import { HyperLogLog } from '../../base/collections/hyper-log-log.ts'
 import type { KafkaError } from '../../protocol/errors.ts'
 import { AlterReplicaLogDirs } from '../../protocol/messages/alter-replica-log-dirs.ts'
 import { DescribeLogDirs } from '../../protocol/messages/describe-log-dirs.ts'

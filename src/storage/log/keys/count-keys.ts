@@ -4,8 +4,9 @@
  *
  * Records without a key and control records do not count. Tombstones do, as long as they are in the log.
  */
+
+import { HyperLogLog } from '../../../base/collections/hyper-log-log.ts'
 import type { DiskTask } from '../../../base/disk.ts'
-import { HyperLogLog } from '../../../base/hyper-log-log.ts'
 import type { InflateLimits } from '../../../protocol/compression.ts'
 import { openRecords } from '../../../protocol/record.ts'
 import { isControl, lastOffsetOf } from '../../../protocol/record-batch.ts'

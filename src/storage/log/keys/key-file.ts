@@ -7,8 +7,9 @@
  *
  * `docs/formats/keys.md` has the byte table.
  */
+
+import { HyperLogLog } from '../../../base/collections/hyper-log-log.ts'
 import { CorruptionError } from '../../../base/disk.ts'
-import { HyperLogLog } from '../../../base/hyper-log-log.ts'
 import { readInt64, writeInt64 } from '../../int64.ts'
 import { openSealedFile, sealFile } from '../../sealed-file.ts'
 

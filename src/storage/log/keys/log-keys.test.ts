@@ -8,9 +8,9 @@ import {
   rollWith,
   segmentFiles,
 } from '../../../../test/support/one-log.ts'
+import { HyperLogLog } from '../../../base/collections/hyper-log-log.ts'
 import type { Disk } from '../../../base/disk.ts'
 import { readWhole, replaceFile } from '../../../base/disk.ts'
-import { HyperLogLog } from '../../../base/hyper-log-log.ts'
 import { buildControlBatch, ControlType } from '../../../protocol/record-control.ts'
 import { segmentsBelowStart, setSegmentsAside } from '../log-start.ts'
 import { segmentName } from '../segment-names.ts'

@@ -12,8 +12,8 @@
  * - Nothing is read before somebody asks.
  */
 import type { Clock } from '../../../base/clock.ts'
+import { EMPTY_SKETCH, HyperLogLog } from '../../../base/collections/hyper-log-log.ts'
 import { CorruptionError, type Disk, readIfExists } from '../../../base/disk.ts'
-import { EMPTY_SKETCH, HyperLogLog } from '../../../base/hyper-log-log.ts'
 import { waitForReplacement } from '../log-reader.ts'
 import type { PartitionLog } from '../partition-log.ts'
 import type { Segment } from '../segment.ts'

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
+import { murmur3 } from '../murmur3.ts'
+import { SeededRandom } from '../random.ts'
 import { EMPTY_SKETCH, HyperLogLog } from './hyper-log-log.ts'
-import { murmur3 } from './murmur3.ts'
-import { SeededRandom } from './random.ts'
 
 function sketchOf(values: Iterable<string>): HyperLogLog {
   const sketch = new HyperLogLog()

@@ -15,7 +15,7 @@
  * cardinality estimation algorithm", 2007. The estimator is that of O. Ertl, "New cardinality estimation
  * algorithms for HyperLogLog sketches", 2017. It is accurate for small numbers too, without tables.
  */
-import { murmur3 } from './murmur3.ts'
+import { murmur3 } from '../murmur3.ts'
 
 /** Number of bits of a hash that choose the register. The paper calls it p, or b. */
 const INDEX_BITS = 13
