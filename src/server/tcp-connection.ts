@@ -16,6 +16,7 @@ import type { MemoryAccount } from '../base/memory-pool.ts'
 import type { Connection, ConnectionEvents } from '../base/network.ts'
 import { StallWatch } from '../base/stall-watch.ts'
 import type { TlsServer } from '../base/tls.ts'
+import type { TurnQueue } from '../base/turn-queue.ts'
 import type { Principal } from '../security/authorizer.ts'
 import { ProtocolViolation, type TcpClient } from '../services/tcp-client.ts'
 
@@ -36,6 +37,7 @@ export type Accounts = Readonly<Record<'small' | 'large', MemoryAccount>>
 export interface TcpShared {
   readonly clock: Clock
   readonly buffers: BufferPool
+  readonly turns: TurnQueue
   accountsOf(host: string): Accounts
   /** Returns the user with a certificate's subject, if a rule names one. */
   userOf(subject: string): string | undefined
@@ -96,6 +98,10 @@ export class TcpConnection implements TcpClient {
     const { promise, resolve, reject } = Promise.withResolvers<Buffer>()
     this.#reading = { promise, resolve, reject, target, filled }
     return promise
+  }
+
+  turn(): Promise<void> | undefined {
+    return this.#shared.turns.wait()
   }
 
   send(parts: readonly Uint8Array[]): Promise<void> {

@@ -12,6 +12,7 @@ import { isLoopbackIp } from '../base/ip-address.ts'
 import { MemoryAccount, MemoryPool } from '../base/memory-pool.ts'
 import type { ConnectionEvents, Network } from '../base/network.ts'
 import { STALL_CHECK_MS } from '../base/stall-watch.ts'
+import { TurnQueue } from '../base/turn-queue.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { PrincipalRules } from '../security/principal-rules.ts'
 import type { Port, PortHandlers } from '../services/port.ts'
@@ -117,6 +118,7 @@ function sharedOf(
   return {
     clock,
     buffers: memory.buffers,
+    turns: new TurnQueue(clock),
     accountsOf: host => memory.accountsOf(host),
     userOf: subject => rules?.nameOf(subject),
     logFault(client, reason) {

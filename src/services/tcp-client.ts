@@ -14,6 +14,8 @@ export interface TcpClient {
   readonly signal: AbortSignal
   /** Fills a buffer with the next bytes, and resolves with it. Only one call may wait at a time. */
   read(target: Buffer): Promise<Buffer>
+  /** Waits while the port's other clients have used up this turn. Call it before each request begins. */
+  turn(): Promise<void> | undefined
   /** Sends parts with nothing between them. Resolves when the caller may change them again. */
   send(parts: readonly Uint8Array[]): Promise<void>
   /**

@@ -18,7 +18,6 @@ import { politeLine, say } from './loaded-broker.ts'
 import { PoliteClient, problemsOf } from './polite-client.ts'
 import { FLOODED_TOPIC, type Flooder, floods } from './service-floods.ts'
 
-const CONNECTIONS = 8
 /** The requests that are under way on each connection. */
 const DEPTH = 64
 /** A follower that hears nothing for this long asks for an election. */
@@ -42,8 +41,8 @@ export async function starvation(isLong: boolean, report: Report): Promise<void>
         const { partitions } = await client.requireTopic(`polite-${at}`)
         return nodes.find(({ id }) => id === partitions[0]!.leader)!
       })
-      const names = Array.from({ length: CONNECTIONS }, (_, number) => `flood${at}x${number}`)
-      const flooders = await Promise.all(names.map(name => open(stage, node, name)))
+      const names = Array.from({ length: isLong ? 100 : 8 }, (_, number) => `flood${at}x${number}`)
+      const flooders = await Array.fromAsync(names, name => open(stage, node, name))
       // The first request may create a topic, which elects its first leader.
       await Promise.all(flooders.map(flooder => flooder.send(0)))
       const polite = await PoliteClient.start({ port: node.port, topic: `polite-${at}`, perSecond: 100 })

@@ -138,7 +138,8 @@ describe('a connection', () => {
     send(PREFACE)
     for (let stream = 1; stream < 20_000; stream += 2)
       send(...requestFrames(stream, 'Never'), numberFrame(FrameType.RST_STREAM, stream, 8))
-    await receive()
+    // The server reads 200 of the requests in each turn of the event loop.
+    for (let turns = 0; turns < 100; turns++) await receive()
     send(...requestFrames(20_001, 'Repeat'))
     expect(await receive()).toMatchObject([{ type: FrameType.RST_STREAM, stream: 20_001 }])
   })

@@ -13,6 +13,7 @@ import type { MemoryPool } from '../memory-pool.ts'
 import type { Connection, ConnectionEvents } from '../network.ts'
 import type { RpcLimits, RpcMethods } from '../rpc.ts'
 import { STALL_CHECK_MS } from '../stall-watch.ts'
+import { TurnQueue } from '../turn-queue.ts'
 import { GrpcCall, isGrpc } from './grpc-call.ts'
 import { HttpCall } from './http-call.ts'
 import { Http2Connection, type OpenStream } from './http2-connection.ts'
@@ -33,6 +34,7 @@ export class GrpcServer {
   readonly #limits: RpcLimits
   readonly #handler: HttpHandler
   readonly #budget: TurnBudget
+  readonly #turns: TurnQueue
   readonly #connections = new Set<Http2Connection>()
   #stallCheck: Timer | undefined
 
@@ -41,7 +43,8 @@ export class GrpcServer {
     this.#methods = methods
     this.#clock = clock
     this.#limits = limits
-    this.#handler = handler
+    this.#turns = new TurnQueue(clock)
+    this.#handler = request => this.#turns.run(() => handler(request))
     this.#budget = new TurnBudget(clock)
   }
 
@@ -55,7 +58,7 @@ export class GrpcServer {
       isGrpc(headers)
         ? new GrpcCall({ stream, headers, methods, clock, budget, messageBytes, client })
         : new HttpCall(stream, headers, this.#handler, client, budget)
-    const http2 = new Http2Connection(client, clock, this.#limits, accountsOf(this.memory), open)
+    const http2 = new Http2Connection(client, clock, this.#limits, accountsOf(this.memory), open, this.#turns)
     this.#checkStallsLater()
     this.#connections.add(http2)
     const watch = this.#watchIdle(http2)

@@ -11,16 +11,20 @@
  *   than their work ends: it would take the places of other clients in the store.
  * - After half a megabyte, 2,000 frames or 200 new requests, the client waits for the next turn of the event
  *   loop. When it has gone, its requests are cancelled in slices, too.
+ * - Received bytes wait while the port's other clients have used up the turn (`TurnQueue`).
  * - The window of a stream grows only when there is room for its bytes. The window of the connection grows
  *   when bytes arrive. Otherwise, unfinished requests could block each other.
  * - A lack of memory never stops the reading, because the frames that free memory would wait too. The client
  *   is told to make fewer calls at once. Calls that are under way already are refused, and it repeats them.
+ *
+ * This file is long because each kind of frame changes the same streams, windows and counts of work.
  */
 import type { Clock } from '../clock.ts'
 import type { MemoryAccount } from '../memory-pool.ts'
 import type { Connection, ConnectionEvents } from '../network.ts'
 import type { RpcLimits } from '../rpc.ts'
 import { StallWatch } from '../stall-watch.ts'
+import type { TurnQueue } from '../turn-queue.ts'
 import { GrowingBuffer } from './grpc-messages.ts'
 import { HEADERS_BYTES_MAX, HeaderDecoder, type Headers } from './header-decoder.ts'
 import {
@@ -76,6 +80,7 @@ export class Http2Connection implements ConnectionEvents, StreamConnection {
   readonly #clock: Clock
   readonly #limits: RpcLimits
   readonly #open: OpenStream
+  readonly #turns: TurnQueue
   readonly #decoder = new HeaderDecoder()
   readonly #reader = new FrameReader((type, flags, stream, payload) =>
     this.#receive(type, flags, stream, payload),
@@ -108,7 +113,9 @@ export class Http2Connection implements ConnectionEvents, StreamConnection {
     limits: RpcLimits,
     memory: Memory<MemoryAccount>,
     open: OpenStream,
+    turns: TurnQueue,
   ) {
+    this.#turns = turns
     this.#connection = connection
     this.#clock = clock
     this.#limits = limits
@@ -201,10 +208,16 @@ export class Http2Connection implements ConnectionEvents, StreamConnection {
 
   data(bytes: Buffer): void {
     if (this.output.isClosed) return
-    if (this.#unread) {
-      this.#unread = Buffer.concat([this.#unread, bytes])
-      return
-    }
+    const turn = this.#unread ? undefined : this.#turns.wait()
+    if (turn || this.#unread) {
+      this.#unread = Buffer.concat([this.#unread ?? NOTHING, bytes])
+      void turn?.then(() => this.#goOn())
+      this.#pauseOrResume()
+    } else this.#read(bytes)
+  }
+
+  #read(bytes: Buffer): void {
+    if (this.output.isClosed) return
     const workMax = this.#work + WORK_MAX
     try {
       const taken = this.#reader.read(bytes, () => this.#work <= workMax)
@@ -216,7 +229,10 @@ export class Http2Connection implements ConnectionEvents, StreamConnection {
       this.end(error.code)
     }
     this.output.giveTurns()
-    if (this.#work > WORK_MAX) this.#clock.soon(() => this.#goOn())
+    if (this.#work > WORK_MAX) {
+      this.#unread ??= NOTHING
+      this.#clock.soon(() => this.#turns.run(() => this.#goOn()))
+    }
     this.#pauseOrResume()
   }
 
@@ -225,14 +241,15 @@ export class Http2Connection implements ConnectionEvents, StreamConnection {
     const unread = this.#unread ?? NOTHING
     this.#unread = undefined
     this.#work = 0
-    this.data(unread)
+    this.#read(unread)
   }
 
   #pauseOrResume(): void {
     const mustWait =
       this.#connection.pendingBytes >= PENDING_BYTES_MAX ||
       this.#cancelled > CANCELLED_MAX ||
-      this.#work > WORK_MAX
+      this.#work > WORK_MAX ||
+      (this.#unread?.length ?? 0) >= REQUEST_WINDOW
     if (this.output.isClosed || mustWait === this.#isPaused) return
     this.#isPaused = mustWait
     if (mustWait) this.#connection.pause()

@@ -17,6 +17,7 @@ import { type BodySink, bodyOf, type Reply, replyOf, responseTo, streamBody } fr
 import { MemoryAccount, MemoryPool } from '../memory-pool.ts'
 import { CERTIFICATE_SUBJECT, CLIENT_HOST, STREAMING_BYTES } from '../rpc.ts'
 import { STALL_CHECK_MS, StallWatch } from '../stall-watch.ts'
+import { TurnQueue } from '../turn-queue.ts'
 import { TinyPieces } from './http/tiny-pieces.ts'
 import { type Http1Bodies, Http1Body } from './http1-body.ts'
 import { NodeClock } from './node-clock.ts'
@@ -57,6 +58,7 @@ export class Http1Server {
   readonly #bodies: Http1Bodies
   readonly #parts: MemoryPool
   readonly #budget: TurnBudget
+  readonly #turns: TurnQueue
   readonly #lastRequests = new WeakMap<Socket, LastRequest>()
   readonly #pieces: TinyPieces
   /** The connections of each address, the oldest first. */
@@ -71,6 +73,7 @@ export class Http1Server {
     this.#bodies = { clock, requestMs, freeBytes: bodiesBytesMax }
     this.#parts = new MemoryPool(clock, 0.75 * partsBytes)
     this.#budget = new TurnBudget(clock)
+    this.#turns = new TurnQueue(clock)
     this.#pieces = new TinyPieces(clock, () => [...this.#byAddress.values()].flatMap(own => [...own]))
   }
 
@@ -151,6 +154,7 @@ export class Http1Server {
     const clientHost = request.socket.remoteAddress ?? ''
     let answer: HttpResponse
     try {
+      await this.#turns.wait()
       answer = await this.#handler({
         method: request.method ?? '',
         url: request.url ?? '',

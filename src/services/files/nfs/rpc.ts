@@ -88,6 +88,7 @@ export async function serveRpc(client: TcpClient, server: RpcServer): Promise<vo
       await slots.acquire()
       const record = await readRecord(client, mark).finally(() => silence.cancel())
       server.bytes.received += record.buffer.length
+      await client.turn()
       answer(record, client, address, server).then(() => slots.release(), failure.reject)
     }
   }

@@ -56,8 +56,8 @@ export class Transmission {
 
   /** Resolves when the client has sent DISC. Requests may still be running then. */
   async run(): Promise<void> {
-    const { client, host } = this.#session
-    for (const head = Buffer.alloc(28); ; await host.turnBudget.pause()) {
+    const { client } = this.#session
+    for (const head = Buffer.alloc(28); ; ) {
       const request = decode(await client.read(head))
       const { command, length } = request
       if (command === DISC) return
@@ -72,6 +72,7 @@ export class Transmission {
         memory.release()
         throw error
       }
+      await client.turn()
       void this.#serve(request, memory.buffer).finally(() => {
         memory.release()
         this.#running.release()

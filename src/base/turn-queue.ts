@@ -1,0 +1,65 @@
+/**
+ * Admission control for the clients of one port. Their new work gets a few milliseconds of each turn of the
+ * event loop, however many they are. Raft and Kafka's clients get the rest.
+ *
+ * `TurnBudget` alone cannot do that: all its callers go on in the next turn, so that turn grows with their
+ * number. Here, each caller goes on in a task of its own. The clock then includes the promises of the callers
+ * before it.
+ *
+ * Invariant: callers go on in the order of their calls.
+ */
+import { type Clock, TurnBudget } from './clock.ts'
+import { Queue } from './queue.ts'
+
+/** Time of a turn for the callers that have waited. */
+const TURN_MS = 5
+const TASKS_MAX = 256
+/** Largest number of callers that go on at once before any of their promises has run. */
+const BURST_MAX = 8
+
+export class TurnQueue {
+  readonly #clock: Clock
+  readonly #budget: TurnBudget
+  readonly #waiting = new Queue<() => void>()
+  #burst = 0
+  #isScheduled = false
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+    this.#budget = new TurnBudget(clock)
+  }
+
+  /** Returns undefined if the caller may begin its work now, and otherwise a promise for its turn. */
+  wait(): Promise<void> | undefined {
+    if (this.#waiting.length === 0 && this.#burst < BURST_MAX && !this.#budget.pause()) {
+      if (this.#burst++ === 0) void Promise.resolve().then(this.#endBurst)
+      return undefined
+    }
+    return new Promise(resolve => {
+      this.#waiting.push(resolve)
+      if (!this.#isScheduled) this.#schedule()
+    })
+  }
+
+  /** Begins `work` at once if it may, and otherwise in its turn. */
+  run<T>(work: () => T): T | Promise<Awaited<T>> {
+    return (this.wait()?.then(work) as Promise<Awaited<T>> | undefined) ?? work()
+  }
+
+  readonly #endBurst = () => {
+    this.#burst = 0
+  }
+
+  #schedule(): void {
+    const clock = this.#clock
+    let endMs: number | undefined
+    const admit = () => {
+      endMs ??= clock.mono() + TURN_MS
+      if (clock.mono() < endMs) this.#waiting.shift()!()
+    }
+    this.#isScheduled = this.#waiting.length > 0
+    if (!this.#isScheduled) return
+    for (let count = Math.min(this.#waiting.length, TASKS_MAX); count > 0; count--) clock.soon(admit)
+    clock.soon(() => this.#schedule())
+  }
+}
