@@ -34,6 +34,7 @@ export interface StoredState {
 
 export class ShareStateStore implements AppliedStore {
   readonly state: PartitionState
+  readonly recordTypes = shareStateRecords
 
   private constructor(state: PartitionState) {
     this.state = state
