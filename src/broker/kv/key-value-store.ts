@@ -15,6 +15,7 @@ import type { RunningStore } from './running-store.ts'
 import type { KeyValueStoreOptions } from './store-options.ts'
 
 const HAS_REGIONS = 'the key-value store has regions; first join them with loggerhead kv region merge'
+const IS_THE_STORE = `the key-value store would repeat its revisions; to empty it, run loggerhead kv del '' --prefix`
 
 export class KeyValueStore {
   readonly #options: KeyValueStoreOptions
@@ -28,12 +29,7 @@ export class KeyValueStore {
     // until this broker has applied all commands.
     const start = () => void this.#start().catch(() => {}) // the broker stops
     const openLog = async () => (await this.#load()).openLog()
-    options.internalTopics.own(kvTopic, {
-      lead: start,
-      follow: start,
-      openLog,
-      findNeed: () => ((this.#regionCount ?? 1) > 1 ? HAS_REGIONS : undefined),
-    })
+    options.internalTopics.own(kvTopic, { lead: start, follow: start, openLog, findNeed: () => IS_THE_STORE })
     // Replicas that come before the store is open are found when it opens.
     const lead = (partition: Partition) => this.#running?.regionReplicas?.lead(partition)
     const follow = (partition: Partition) => this.#running?.regionReplicas?.open(partition)

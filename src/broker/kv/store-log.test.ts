@@ -41,6 +41,12 @@ test.each([KV_TOPIC, '__consumer_offsets'])(
   },
 )
 
+test('not even an administrator deletes the log of the store', async () => {
+  const { client } = await openStore()
+  const { responses } = await client.request(DeleteTopics, 5, { topicNames: [KV_TOPIC], timeoutMs: 1_000 })
+  expect(responses[0]!.errorCode).toBe(ErrorCode.POLICY_VIOLATION)
+})
+
 test('while the store has logins, clients of Kafka cannot get around them', async () => {
   const { client, cluster } = await openStore()
   const read = async () => {
