@@ -9,17 +9,19 @@ import { ConnectionError } from '../client/connection-error.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { allSettings } from '../services/catalogue.ts'
 import { endpoints } from '../services/endpoints.ts'
+import { objectStore } from '../services/objects/definition.ts'
+import type { PortDescription } from '../services/port.ts'
 import type { Service, ServiceDefinition, ServiceHost } from '../services/service.ts'
 import { startServedBroker } from './served-broker.ts'
 
 const SETTING = 'loggerhead.sample.listeners'
 
-async function start(open: (host: ServiceHost) => Service | Promise<Service>) {
+async function start(open: (host: ServiceHost) => Service | Promise<Service>, port?: PortDescription) {
   const definition: ServiceDefinition = {
     name: 'sample',
     settings: { [SETTING]: endpoints('', { doc: 'Where it listens.' }) },
     limits: ['loggerhead.sample.max'],
-    port: { name: 'sample', title: 'the sample', setting: SETTING },
+    port: { ...port, name: 'sample', title: 'the sample', setting: SETTING },
     load: async () => ({ open }),
   }
   const services = [definition]
@@ -63,6 +65,13 @@ test('a service that cannot be opened answers 503 and shows in health, and the b
   const check = { name: 'service sample', ok: true, reason: 'not available: Error: no luck' }
   expect(await response.json()).toMatchObject({ checks: expect.arrayContaining([check]) })
   expect(log.lines).toContain('error service-unavailable: the sample is not available')
+})
+
+test('an object store that cannot be opened answers with an error of S3', async () => {
+  const { get } = await start(() => Promise.reject(new Error('no luck')), objectStore.port)
+  const response = await get()
+  expect([response.status, response.headers.get('content-type')]).toEqual([503, 'application/xml'])
+  expect(await response.text()).toContain('<Code>ServiceUnavailable</Code>')
 })
 
 test('a check of a service can make the broker unready', async () => {

@@ -151,7 +151,7 @@ export class HostedService {
           { event: 'service-unavailable', service: name, error: this.#failure },
           text,
         )
-      return unavailable(text)
+      return unavailable(text, port?.unavailable)
     })
     return this.#loading
   }

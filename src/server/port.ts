@@ -192,12 +192,15 @@ export function textsOf(port: Port, config: Config): PortTexts {
 }
 
 /** Returns the handlers that take the place of a service: status 503, or UNAVAILABLE with gRPC. */
-export function unavailable(text: string): PortHandlers {
+export function unavailable(text: string, own?: Port['unavailable']): PortHandlers {
   const refuse: RpcMethod = {
     stream: () => Promise.reject(Object.assign(new Error(text), { code: UNAVAILABLE })),
   }
   return {
-    http: async () => json(503, { error: text }),
+    http: async () =>
+      own
+        ? { status: 503, headers: { 'content-type': own.contentType }, body: own.body }
+        : json(503, { error: text }),
     grpc: { get: () => refuse, keys: () => new Map().keys() },
   }
 }

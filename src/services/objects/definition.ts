@@ -18,6 +18,10 @@ export const objectStore = {
     localStep: 100,
     contents: 'S3',
     clients: 'objects',
+    unavailable: {
+      contentType: 'application/xml',
+      body: '<Error><Code>ServiceUnavailable</Code><Message>The object store has failed.</Message></Error>',
+    },
   },
   blobLog: { prefix: '__bucket.', noun: 'bucket', featureLevel: FeatureLevel.OBJECTS },
   load: () => import('./objects.ts'),

@@ -17,6 +17,10 @@ export const registry = {
     localStep: 100,
     contents: 'schemas',
     clients: 'schemas',
+    unavailable: {
+      contentType: 'application/vnd.schemaregistry.v1+json',
+      body: '{"error_code":503,"message":"the schema registry has failed"}',
+    },
   },
   sharedTopic: {
     name: '_schemas',
