@@ -103,7 +103,8 @@ export class Cluster {
     this.#firstLeaders = new FirstLeaders(clock, () => replicas?.roundTripMs ?? 0)
     this.#registration = this.#createRegistration()
     const ignoresCase = () => directories.some(directory => directory.ignoresCase)
-    const controller = new Controller(metadata, options.controller, random, ignoresCase)
+    const settings = { ...options.controller, reservedTopics: options.reservedTopics }
+    const controller = new Controller(metadata, settings, random, ignoresCase)
     const settingsOf = (topic: string) =>
       options.settingsOf(topic, metadata.configsOf(ConfigResource.TOPIC, topic))
     const partitions = new Partitions(directories, settingsOf, metadata, nodeId, clock, replicas)

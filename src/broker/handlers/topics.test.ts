@@ -60,6 +60,24 @@ test('refuses a name that is the same as another one in metrics', async () => {
   expect((await createTopic(client, 'a.b')).errorCode).toBe(ErrorCode.TOPIC_ALREADY_EXISTS)
 })
 
+test.each([
+  ['.schemas', '_schemas'],
+  ['_.kv', '__kv'],
+])('a topic %s does not take the name %s away', async (similar, internal) => {
+  const { client } = await startLiveBroker()
+  await createTopic(client, similar)
+  expect((await createTopic(client, internal)).errorCode).toBe(ErrorCode.NONE)
+})
+
+test('the topics of the brokers are created although clients have reached the limits', async () => {
+  const config = { 'loggerhead.topics.max': 1, 'loggerhead.partitions.max': 2 }
+  const { client } = await startLiveBroker({ config })
+  await createTopic(client, 't')
+  for (const name of ['_schemas', '__consumer_offsets'])
+    expect((await createTopic(client, name, { partitions: 2 })).errorCode).toBe(ErrorCode.NONE)
+  expect((await createTopic(client, '__other')).errorCode).toBe(ErrorCode.POLICY_VIOLATION)
+})
+
 test('the name of a deleted topic can be used again, also in metrics', async () => {
   const { client } = await startLiveBroker()
   await createTopic(client, 'a.b')

@@ -54,6 +54,7 @@ export interface ControllerSettings {
   defaultReplicationFactor: number
   topicsMax: number
   partitionsMax: number
+  reservedTopics?: ReadonlyMap<string, number> | undefined
 }
 
 /** The brokers that can get new replicas. At least one can be reached: this one. */
@@ -70,6 +71,14 @@ export interface Placement {
 export type Charge = (partitions: number) => void
 
 const RESERVED_NAMES = ['__cluster_metadata']
+const SCHEMAS_TOPIC = '_schemas'
+/** A client may create some of the brokers' topics too, and must not get around the limits with them. */
+const EXEMPT_PARTITIONS_MAX = 100
+
+/** The names of all internal topics begin with two underscores, except that of the schema registry. */
+export function isStateOfBrokers(topic: string): boolean {
+  return topic.startsWith('__') || topic === SCHEMAS_TOPIC
+}
 
 /** Checks requests against the metadata and the limits, and returns the resulting metadata changes. */
 export class Controller {
@@ -105,9 +114,10 @@ export class Controller {
     const assignments =
       given.length > 0 ? this.#checkAssignments(topic, given, place) : this.#assign(topic, place)
     const placedBy = placerOf(this.#metadata, given.length > 0)
-    requireRoomForTopic(this.#settings.topicsMax, this.#metadata)
+    const isExempt = this.#isExempt(name, assignments.length)
+    if (!isExempt) requireRoomForTopic(this.#settings.topicsMax, this.#metadata)
     requireSmallTopic(assignments.length, this.#settings.partitionsMax)
-    requireRoomForReplicas(assignments, this.#settings.partitionsMax, this.#metadata)
+    if (!isExempt) requireRoomForReplicas(assignments, this.#settings.partitionsMax, this.#metadata)
     const topicId = newUuid(this.#random)
     const changes: MetadataChange[] = [
       { type: 'topic', topicId, value: { name } },
@@ -235,6 +245,12 @@ export class Controller {
     return [{ type: 'producerIds', nextProducerId }]
   }
 
+  /** The few topics of the brokers are created on first use, when clients may have reached the limits. */
+  #isExempt(name: string, partitions: number): boolean {
+    const isOwn = name === SCHEMAS_TOPIC || this.#settings.reservedTopics?.has(name) === true
+    return isOwn && partitions <= EXEMPT_PARTITIONS_MAX
+  }
+
   #requireFreeName(name: string): void {
     const fault = findTopicNameFault(name)
     if (fault) throw new KafkaError('INVALID_TOPIC_EXCEPTION', fault)
@@ -245,7 +261,8 @@ export class Controller {
       throw new KafkaError('TOPIC_ALREADY_EXISTS', `Topic '${name}' already exists.`)
     }
     const like = this.#metadata.findTopicLike(name)
-    if (like) {
+    // A client's topic such as `.schemas` must not keep a service from creating its own.
+    if (like && !isStateOfBrokers(name)) {
       throw new KafkaError(
         'INVALID_TOPIC_EXCEPTION',
         `Topic '${name}' collides with existing topic: ${like.name}`,

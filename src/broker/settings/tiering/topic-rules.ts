@@ -6,6 +6,7 @@
  * off nor stop its uploads.
  */
 
+import { isStateOfBrokers } from '../../../cluster/controller/controller.ts'
 import { FeatureLevel } from '../../../cluster/metadata/feature-level.ts'
 import type { Metadata } from '../../../cluster/metadata/metadata.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
@@ -57,11 +58,6 @@ export function findTierDefaultProblems(settings: SettingsReader): string[] {
 
 function isSystemOn(settings: SettingsReader): boolean {
   return settings.text(SYSTEM) === 'true'
-}
-
-/** The names of all internal topics begin with two underscores, except that of the schema registry. */
-function isStateOfBrokers(topic: string): boolean {
-  return topic.startsWith('__') || topic === '_schemas'
 }
 
 function isCompacted(read: TopicReader): boolean {
