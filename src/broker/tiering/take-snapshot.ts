@@ -18,6 +18,7 @@ const GROUPS_AT_ONCE = 20
 /** Characters of all schemas, and number of group offsets, above which a snapshot leaves the rest out. */
 const SCHEMAS_LENGTH_MAX = 32 << 20
 const OFFSETS_MAX = 500_000
+const COMPACTED = `${SCHEMAS_TOPIC} was compacted while it was read: if that happens often, raise its segment.ms and segment.bytes`
 
 export async function takeSnapshot(broker: BrokerContext, leaders: Leaders): Promise<ClusterSnapshot> {
   const snapshot = emptySnapshot()
@@ -86,7 +87,7 @@ async function addSchemas(snapshot: ClusterSnapshot, broker: BrokerContext): Pro
     const part = await log.read({ topicId, offset }, end)
     // Two editions could have a schema and lack its tombstone.
     edition ??= part.edition
-    if (part.edition !== edition) throw new Error(`${SCHEMAS_TOPIC} was compacted while it was read`)
+    if (part.edition !== edition) throw new Error(COMPACTED)
     for (const record of part.records) {
       if (record.key === null) continue
       const [key, value] = [record.key.toString(), record.value?.toString()]
