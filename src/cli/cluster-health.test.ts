@@ -28,6 +28,7 @@ const healthy = {
   underMinInSync: [],
   lagging: [],
   damaged: [],
+  fullDisks: [],
 }
 
 test('a lost node and its partitions are reported until it is back', () =>
@@ -143,4 +144,12 @@ test('a cut between two followers is reported, although nothing lags', () =>
         { from: b, to: a },
       ],
     })
+  }))
+
+test('a broker that refuses producers for lack of space makes the cluster unhealthy', () =>
+  SimulatedCluster.play(async cluster => {
+    cluster.hosts.get(2)!.disk.space = async () => ({ availableBytes: 0, totalBytes: 2 ** 30 })
+    await cluster.pause(2_000)
+    const fullDisks = [{ broker: 2, directory: expect.any(String) }]
+    expect(await readHealth(cluster.client)).toMatchObject({ ...healthy, healthy: false, fullDisks })
   }))

@@ -1,13 +1,14 @@
 /**
  * Checks the health of a cluster. A cluster is healthy if it has a controller, every node can be reached,
- * also by the others, and every partition has a leader and all its replicas in sync and undamaged.
+ * also by the others, no disk is full, and every partition has a leader and all its replicas in sync and
+ * undamaged.
  *
  * A partition below min.insync.replicas refuses producers with acks=all. A follower lags if its broker can be
  * reached, but it has not caught up with the leader for some time.
  */
 import { pause } from '../base/clock.ts'
 import { describeConfigs } from '../client/admin/configs.ts'
-import { remoteProblemOn, sizesOn } from '../client/admin/log-dirs.ts'
+import { sizesOn, storageProblemsOn } from '../client/admin/log-dirs.ts'
 import { type Member, readMembers } from '../client/cluster-members.ts'
 import {
   type ClusterNode,
@@ -50,6 +51,8 @@ export interface ClusterHealth {
   readonly lagging: readonly LaggingReplica[]
   /** The replicas that are in sync, but have damaged segments that are not repaired yet. */
   readonly damaged: readonly { readonly broker: number; readonly partition: string }[]
+  /** The log directories that refuse producers for lack of space. */
+  readonly fullDisks: readonly { readonly broker: number; readonly directory: string }[]
 }
 
 export interface LaggingReplica {
@@ -98,18 +101,15 @@ export async function readHealth(client: KafkaClient): Promise<ClusterHealth> {
     offline.filter(id => inSync.includes(id) && isReached(id)).map(broker => ({ broker, partition })),
   )
   const controller = quorum?.leader ?? client.view.controllerId
-  const problems = [unreachable, brokenLinks, leaderless, short, lagging, damaged].flat().length
+  const { fullDisks, storeWarnings } = await readStorage(client, nodes)
+  const problems = [unreachable, brokenLinks, leaderless, short, lagging, damaged, fullDisks].flat().length
   const hosts = await readHosts(client, nodes)
   const voters = quorum?.nodes.flatMap(({ id, role }) => (role === 'observer' ? [] : id)) ?? []
   return {
     healthy: controller >= 0 && problems === 0,
     controller,
     brokers: nodes.map(({ nodeId }) => nodeId),
-    warnings: [
-      ...(await storeWarnings(client, nodes)),
-      ...voterWarnings(voters, hosts),
-      ...replicaWarnings(topics, hosts),
-    ],
+    warnings: [...storeWarnings, ...voterWarnings(voters, hosts), ...replicaWarnings(topics, hosts)],
     unreachable,
     brokenLinks,
     leaderless: leaderless.map(({ name }) => name),
@@ -119,6 +119,7 @@ export async function readHealth(client: KafkaClient): Promise<ClusterHealth> {
     underMinInSync: underMinInSync.map(({ name }) => name),
     lagging,
     damaged,
+    fullDisks,
   }
 }
 
@@ -131,21 +132,23 @@ export async function readControllers(
   return members.filter(({ id }) => !brokers.some(({ nodeId }) => nodeId === id))
 }
 
-/** Returns the problems of tiered storage. Producers and the readers of new records do not notice them. */
-async function storeWarnings(client: KafkaClient, nodes: readonly SeenNode[]): Promise<string[]> {
-  const asked = nodes.map(async ({ nodeId, isReached }) => {
+/** Returns the full disks, and the problems of tiered storage. Producers do not notice the latter. */
+async function readStorage(client: KafkaClient, nodes: readonly SeenNode[]) {
+  const asked = nodes.map(async ({ nodeId: broker, isReached }) => {
+    const fine = { broker, full: [] as string[], remoteProblem: '' }
     try {
-      return { nodeId, problem: isReached ? await remoteProblemOn(client, nodeId) : '' }
+      return { ...fine, ...(isReached ? await storageProblemsOn(client, broker) : undefined) }
     } catch (error) {
-      if (error instanceof KafkaError || error instanceof ConnectionError) return { nodeId, problem: '' }
+      if (error instanceof KafkaError || error instanceof ConnectionError) return fine
       throw error
     }
   })
-  return [...Map.groupBy(await Promise.all(asked), ({ problem }) => problem)].flatMap(([problem, brokers]) =>
-    problem === ''
-      ? []
-      : `tiered storage on broker ${brokers.map(({ nodeId }) => nodeId).join(', ')}: ${problem}`,
+  const all = await Promise.all(asked)
+  const fullDisks = all.flatMap(({ broker, full }) => full.map(directory => ({ broker, directory })))
+  const storeWarnings = [...Map.groupBy(all, one => one.remoteProblem)].flatMap(([problem, brokers]) =>
+    problem ? `tiered storage on broker ${brokers.map(({ broker }) => broker).join(', ')}: ${problem}` : [],
   )
+  return { fullDisks, storeWarnings }
 }
 
 /** Returns the host of each node, or an empty text if it does not tell. */

@@ -94,7 +94,7 @@ function describe(
 ): Result {
   const { root: logDir, isOffline } = directory
   if (isOffline) return { errorCode: ErrorCode.KAFKA_STORAGE_ERROR, logDir, topics: [] }
-  const { availableBytes = -1, totalBytes = -1 } = space.find(logDir) ?? {}
+  const { availableBytes = -1, totalBytes = -1, isRefusing = false } = space.find(logDir) ?? {}
   return {
     errorCode: ErrorCode.NONE,
     logDir,
@@ -102,6 +102,7 @@ function describe(
     totalBytes: knownBytes(totalBytes),
     usableBytes: knownBytes(availableBytes),
     isCordoned: cluster.isCordoned(directory),
+    isFull: isRefusing,
   }
 }
 

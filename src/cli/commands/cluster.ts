@@ -117,6 +117,9 @@ function stateOf(isReached: boolean, misses: readonly number[]): Cell {
   return misses.length === 0 ? 'up' : { alert: `cannot reach ${misses.join(', ')}` }
 }
 
+const FULL_DISK =
+  'A broker with a full disk refuses writes to the partitions that it leads. Enlarge the disk, or delete records or topics. Never delete files in a data folder.'
+
 async function showHealth(terminal: Terminal, options: HealthOptions): Promise<void> {
   const health = options.exitWhenHealthy
     ? await waitForHealth(terminal, options)
@@ -134,9 +137,11 @@ async function showHealth(terminal: Terminal, options: HealthOptions): Promise<v
       ['BELOW MIN.INSYNC.REPLICAS', problems(health.underMinInSync)],
       ['LAGGING', problems(health.lagging.map(laggingText))],
       ['DAMAGED', problems(health.damaged.map(({ partition, broker }) => `${partition} on ${broker}`))],
+      ['FULL DISKS', problems(health.fullDisks.map(({ directory, broker }) => `${directory} on ${broker}`))],
     ]),
   )
   printWarnings(terminal, health.warnings)
+  if (health.fullDisks.length > 0 && !options.json) terminal.note(FULL_DISK)
   for (const line of options.json ? [] : remediesOf(health)) terminal.note(line)
   if (!healthy) terminal.exit(1)
 }

@@ -83,11 +83,18 @@ export async function sizesOn(
   return sizesOf(answer.results.flatMap(directory => directory.topics))
 }
 
-/** Returns what is wrong with tiered storage on a broker, or an empty text. */
-export async function remoteProblemOn(client: KafkaClient, nodeId: number): Promise<string> {
+/** Returns the full log directories of a broker, and its problem with tiered storage or an empty text. */
+export async function storageProblemsOn(
+  client: KafkaClient,
+  nodeId: number,
+): Promise<{ full: string[]; remoteProblem: string } | undefined> {
   const connection = await client.toBroker(nodeId)
-  if (!connection.supports(DescribeLogDirs)) return ''
-  return (await connection.request(DescribeLogDirs, { topics: [], keysTimeoutMs: 0 })).remoteProblem
+  if (!connection.supports(DescribeLogDirs)) return undefined
+  const { results, remoteProblem } = await connection.request(DescribeLogDirs, {
+    topics: [],
+    keysTimeoutMs: 0,
+  })
+  return { full: results.flatMap(({ logDir, isFull }) => (isFull ? logDir : [])), remoteProblem }
 }
 
 /** A log directory of a broker. */

@@ -1,7 +1,7 @@
 /**
  * DescribeLogDirs: returns the log directories of a broker, with the replicas in them and their sizes.
  *
- * `keysTimeoutMs`, `keys`, `remoteBytes` and `remoteProblem` are Loggerhead's own fields.
+ * `keysTimeoutMs`, `keys`, `remoteBytes`, `isFull` and `remoteProblem` are Loggerhead's own fields.
  *
  * v4 adds the total and the usable bytes of each directory. v5 adds whether a directory is cordoned, which
  * means that it gets no new replicas.
@@ -41,6 +41,8 @@ export const DescribeLogDirs = api(35, 'DescribeLogDirs', {
       totalBytes: int64.since(4).default(-1),
       usableBytes: int64.since(4).default(-1),
       isCordoned: bool.since(5).default(false),
+      /** Whether the broker refuses producers, because the disk has less free space than its reserve. */
+      isFull: bool.since(2).tagged(OWN_TAGS),
     }),
     /** The problem that this broker has with tiered storage. Usually empty. */
     remoteProblem: string.since(2).tagged(OWN_TAGS),
