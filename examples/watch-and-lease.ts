@@ -1,7 +1,7 @@
 // Tracks the instances of a service in the broker's key-value store, with leases and a watch.
 import { createBroker } from 'loggerhead'
 
-// With the option `kvPort`, clients of etcd can use the same store.
+// With the option `kv: true`, clients of etcd can use the same store.
 await using broker = await createBroker()
 const prefix = 'services/orders/'
 

@@ -57,7 +57,7 @@ describe.skipIf(!hasSeaweed)('with the program weed', () => {
       }
       const { broker, client } = await startLiveBroker({ dataDir, httpPort: 0, logLevel: 'silent', config })
       const health = async () => {
-        const response = await fetch(`${broker.httpAddress}/health/ready`)
+        const response = await fetch(`${broker.httpUrl}/health/ready`)
         return `${response.status} ${await response.text()}`
       }
       const write = async (value: string) => {

@@ -35,15 +35,15 @@ export interface BrokerOptions {
    */
   dev?: boolean
   /**
-   * The port for health and metrics over HTTP, or 0 for any free port. By default, health and metrics are not
-   * served.
+   * The port for health and metrics, at the URL in `broker.httpUrl`, or 0 for any free port. By default, they
+   * are not served.
    */
   httpPort?: number
   /**
-   * The port of the key-value store for clients of etcd, or 0 for any free port. By default, only the program
-   * itself can use the store, with `broker.kv`.
+   * Whether the key-value store listens for clients of etcd, at the URL in `broker.kvUrl`. `true` means any
+   * free port, and a number means that port. The default is false, and `broker.kv` works even so.
    */
-  kvPort?: number
+  kv?: boolean | number
   /**
    * Whether the schema registry listens, at the URL in `broker.schemaRegistryUrl`. `true` means any free
    * port, and a number means that port. The default is false.
@@ -107,7 +107,7 @@ const OPTIONS: Record<keyof BrokerOptions, true> = {
   users: true,
   dev: true,
   httpPort: true,
-  kvPort: true,
+  kv: true,
   schemaRegistry: true,
   events: true,
   s3: true,
@@ -167,7 +167,7 @@ export function securityOf(
 }
 
 /** The options that are `true`, `false` or a port. */
-export const PORT_OPTIONS = ['schemaRegistry', 'events', 's3', 'volumes', 'files', 'console'] as const
+export const PORT_OPTIONS = ['kv', 'schemaRegistry', 'events', 's3', 'volumes', 'files', 'console'] as const
 
 /** Returns the port that an option asks for, which is 0 for any free one. Undefined if it stays closed. */
 export function optionalPortOf(
@@ -185,7 +185,7 @@ export type ServicePorts = Readonly<Record<string, number | undefined>>
 
 export function servicePortsOf(options: BrokerOptions): ServicePorts {
   return {
-    kv: options.kvPort,
+    kv: optionalPortOf(options, 'kv'),
     schemas: optionalPortOf(options, 'schemaRegistry'),
     events: optionalPortOf(options, 'events'),
     s3: optionalPortOf(options, 's3'),

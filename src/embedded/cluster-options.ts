@@ -30,15 +30,12 @@ export interface ClusterOptions extends Omit<BrokerOptions, 'host' | 'httpPort'>
   /** The port of the first broker. The others count up. The default, 0, chooses any free ports. */
   port?: number
   /**
-   * The port of the first broker for clients of etcd. The others count up, and 0 means any free ports. By
-   * default, only the program itself can use the key-value store, with `cluster.kv`.
-   */
-  kvPort?: number
-  /**
    * Whether each broker serves the schema registry. `true` means any free ports. A number is the port of the
    * first broker, and the others count up. The default is false.
    */
   schemaRegistry?: boolean | number
+  /** Whether each broker serves clients of etcd. The ports are as for `schemaRegistry`. */
+  kv?: boolean | number
   /** Whether each broker serves the event bus. The ports are as for `schemaRegistry`. */
   events?: boolean | number
   /** Whether each broker serves S3's API. The ports are as for `schemaRegistry`. `buckets` implies `true`. */
@@ -74,7 +71,7 @@ const OPTIONS: Record<keyof ClusterOptions, true> = {
   port: true,
   tls: true,
   users: true,
-  kvPort: true,
+  kv: true,
   schemaRegistry: true,
   events: true,
   s3: true,
@@ -98,12 +95,12 @@ const PEER_PORT = 9093
 /** Returns the ids of the brokers. Throws if an option cannot be used. */
 export function nodeIdsOf(options: ClusterOptions): number[] {
   requireKnownOptions(options, OPTIONS, 'createCluster')
-  const { nodes = 3, port = 0, kvPort = 0 } = options
+  const { nodes = 3, port = 0 } = options
   if (!Number.isInteger(nodes) || nodes < 2 || nodes > NODES_MAX)
     throw new RangeError(`nodes is ${nodes}, but must be a whole number from 2 to ${NODES_MAX}`)
   const optional = PORT_OPTIONS.map(name => [name, optionalPortOf(options, name) ?? 0] as const)
   const portMax = 65_536 - nodes
-  for (const [name, value] of [...Object.entries({ port, kvPort }), ...optional]) {
+  for (const [name, value] of [['port', port] as const, ...optional]) {
     if (!Number.isInteger(value) || value < 0 || value > portMax)
       throw new RangeError(`${name} is ${value}, but must be a whole number from 0 to ${portMax}`)
   }

@@ -33,10 +33,10 @@ export interface EmbeddedBroker extends Contents {
   /** The certificate that clients must trust, in the PEM format. Undefined without TLS, and with ACME. */
   readonly authority: string | undefined
   readonly clusterId: string
-  /** The URL for health and metrics, such as `http://127.0.0.1:9644`. Undefined if they are not served. */
-  readonly httpAddress: string | undefined
-  /** The URL for clients of etcd, such as `http://127.0.0.1:2379`. Undefined without the option `kvPort`. */
-  readonly kvAddress: string | undefined
+  /** The URL for health and metrics. Throws without the option `httpPort` or `console`. */
+  readonly httpUrl: string
+  /** The URL for clients of etcd, such as `http://127.0.0.1:2379`. Throws without the option `kv`. */
+  readonly kvUrl: string
   /**
    * The URL of the schema registry, such as `http://127.0.0.1:8081`. Throws without the option
    * `schemaRegistry`.
@@ -85,8 +85,8 @@ export interface EmbeddedBroker extends Contents {
    * have the address. With the option `schemaRegistry`, SCHEMA_REGISTRY_URL and
    * LOGGERHEAD_SCHEMA_REGISTRY_URL have its URL. With the option `events`, LOGGERHEAD_EVENTS_URL has that of
    * the event bus. With S3, AWS_ENDPOINT_URL_S3, AWS_REGION, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY lead
-   * Amazon's SDKs there. With the option `console` or `httpPort`, LOGGERHEAD_HTTP_URL has `httpAddress`.
-   * With the option `kvPort`, ETCDCTL_ENDPOINTS has `kvAddress`. With the option `control`,
+   * Amazon's SDKs there. With the option `console` or `httpPort`, LOGGERHEAD_HTTP_URL has `httpUrl`.
+   * With the option `kv`, ETCDCTL_ENDPOINTS has `kvUrl`. With the option `control`,
    * LOGGERHEAD_CONTROL has what `connectBroker` needs.
    */
   readonly env: Readonly<Record<string, string>>
@@ -157,7 +157,7 @@ export async function startEmbeddedBroker(
 /** Returns the variables in which applications, and our own commands, look for their brokers. */
 export function envOf(brokers: readonly Embedded[], urls: Embedded['urls']): Record<string, string> {
   const list = brokers.map(({ address }) => address).join(',')
-  const http = brokers[0]?.httpAddress
+  const http = brokers[0]?.http
   const s3 = brokers[0]?.s3Options
   return {
     KAFKA_BROKERS: list,
@@ -194,8 +194,8 @@ export class Embedded extends LiveContents implements EmbeddedBroker {
   readonly port: number
   readonly listeners: readonly Address[]
   readonly clusterId: string
-  readonly httpAddress: string | undefined
-  readonly kvAddress: string | undefined
+  /** The URL for health and metrics. Undefined if they are not served. */
+  readonly http: string | undefined
   /** The URL of each service that listens, by the name of its port. */
   readonly urls: Record<string, string | undefined> = {}
   /** Undefined if S3 is not served. */
@@ -214,7 +214,7 @@ export class Embedded extends LiveContents implements EmbeddedBroker {
     this.address = formatAddress(first!)
     this.port = first!.port
     this.#authority = shared.authority
-    this.httpAddress = http[0] && `${httpScheme(config)}://${formatAddress(http[0])}`
+    this.http = http[0] && `${httpScheme(config)}://${formatAddress(http[0])}`
     this.#consoleUrl = http[0] && consoleUrlOf(http[0], config)
     for (const { name, setting } of allPorts()) {
       const address = ports[name]?.[0]
@@ -222,7 +222,6 @@ export class Embedded extends LiveContents implements EmbeddedBroker {
       const [wanted] = config.anyValue(setting) as readonly string[]
       this.urls[name] = formatEndpoint({ ...address, scheme: parseEndpoint(wanted!).scheme })
     }
-    this.kvAddress = this.urls.kv
     this.s3Options = this.urls.s3 === undefined ? undefined : s3OptionsOf(this.urls.s3, config)
     this.listeners = broker.listeners
     this.clusterId = broker.clusterId
@@ -237,6 +236,14 @@ export class Embedded extends LiveContents implements EmbeddedBroker {
   /** Node cannot bind an address synchronously, so this getter cannot open the port. */
   get authority(): string | undefined {
     return authorityOf(this.#broker.context, this.#authority)
+  }
+
+  get httpUrl(): string {
+    return this.http ?? notServed('the port for health and metrics', 'console', '--console')
+  }
+
+  get kvUrl(): string {
+    return this.urls.kv ?? notServed("etcd's API", 'kv', '--kv')
   }
 
   get schemaRegistryUrl(): string {
@@ -262,7 +269,7 @@ export class Embedded extends LiveContents implements EmbeddedBroker {
   }
 
   get consoleUrl(): string {
-    if (this.httpAddress && !this.#consoleUrl)
+    if (this.http && !this.#consoleUrl)
       throw new Error('the console is not served: do not set loggerhead.console.mode to off')
     return this.#consoleUrl ?? notServed('the console', 'console', '--console')
   }

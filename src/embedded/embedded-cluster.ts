@@ -38,9 +38,9 @@ export interface EmbeddedCluster extends Contents {
   readonly brokers: string[]
   /**
    * The URL for clients of etcd. It belongs to a load balancer, so it outlives each broker.
-   * `cluster.node(2).kvAddress` is that of one broker. Undefined without the option `kvPort`.
+   * `cluster.node(2).kvUrl` is that of one broker. Throws without the option `kv`.
    */
-  readonly kvAddress: string | undefined
+  readonly kvUrl: string
   /** The URL of the schema registry, on a load balancer. Throws without the option `schemaRegistry`. */
   readonly schemaRegistryUrl: string
   /** The URL of the event bus, on a load balancer. Throws without the option `events`. */
@@ -211,8 +211,8 @@ class LiveCluster extends LiveContents implements EmbeddedCluster {
     return this.#serving.map(({ address }) => address)
   }
 
-  get kvAddress(): string | undefined {
-    return this.#urls.kv
+  get kvUrl(): string {
+    return this.#urls.kv ?? this.#first.kvUrl
   }
 
   get schemaRegistryUrl(): string {

@@ -12,20 +12,20 @@ test('each service keeps its address while brokers end and start, until the clus
   await using cluster = await createCluster({
     schemaRegistry: true,
     events: true,
-    kvPort: 0,
+    kv: true,
     buckets: ['box'],
   })
   const { env } = cluster
   expect(env).toMatchObject({
     SCHEMA_REGISTRY_URL: cluster.schemaRegistryUrl,
     LOGGERHEAD_EVENTS_URL: cluster.eventsUrl,
-    ETCDCTL_ENDPOINTS: cluster.kvAddress,
+    ETCDCTL_ENDPOINTS: cluster.kvUrl,
     AWS_ENDPOINT_URL_S3: cluster.s3.endpoint,
   })
   const urls = [
     `${cluster.schemaRegistryUrl}/subjects`,
     `${cluster.eventsUrl}/events/v1/subscriptions`,
-    `${cluster.kvAddress}/kv/v1/keys?prefix=a`,
+    `${cluster.kvUrl}/kv/v1/keys?prefix=a`,
   ]
   const s3 = new S3Client({ ...cluster.s3, maxAttempts: 1 })
   const object = { Bucket: 'box', Key: 'large' }

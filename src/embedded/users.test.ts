@@ -42,10 +42,10 @@ test.each([
     'allow.everyone.if.no.acl.found': true,
   },
 ])('only users can read keys on the port of the store, with %j', async config => {
-  await using broker = await createBroker({ users: { app: 'secret' }, kvPort: 0, config })
+  await using broker = await createBroker({ users: { app: 'secret' }, kv: true, config })
   await broker.kv.put('greeting', 'hello')
   const statusWith = async (headers: Record<string, string>) =>
-    (await fetch(`${broker.kvAddress}/kv/v1/keys/greeting`, { headers })).status
+    (await fetch(`${broker.kvUrl}/kv/v1/keys/greeting`, { headers })).status
   expect(await statusWith({})).toBe(401)
   expect(await statusWith({ authorization: `Basic ${btoa('app:secret')}` })).toBe(200)
 })

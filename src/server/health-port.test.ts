@@ -80,18 +80,18 @@ test.each([
   ['ask for streams, and read nothing', post('live', '{"watches":[]}')],
 ])('health is served while 120 clients %s', async (_, words) => {
   await using broker = await createBroker({ httpPort: 0 })
-  for (let count = 0; count < 120; count++) await hold(broker.httpAddress!, words)
-  expect((await fetch(`${broker.httpAddress}/health/live`)).status).toBe(200)
+  for (let count = 0; count < 120; count++) await hold(broker.httpUrl, words)
+  expect((await fetch(`${broker.httpUrl}/health/live`)).status).toBe(200)
 })
 
 test('idle connections give way before the stream of a tab and the connection of a scraper', async () => {
   await using broker = await createBroker({ httpPort: 0 })
-  const tab = await hold(broker.httpAddress!, post('live', '{"watches":[]}'))
+  const tab = await hold(broker.httpUrl, post('live', '{"watches":[]}'))
   await once(tab, 'data')
-  const scraper = await hold(broker.httpAddress!, 'GET /health/live HTTP/1.1\r\nHost: x\r\n\r\n')
+  const scraper = await hold(broker.httpUrl, 'GET /health/live HTTP/1.1\r\nHost: x\r\n\r\n')
   await once(scraper, 'data')
   const idle = []
-  for (let count = 0; count < 100; count++) idle.push(await hold(broker.httpAddress!, ''))
+  for (let count = 0; count < 100; count++) idle.push(await hold(broker.httpUrl, ''))
   const closed = [tab, scraper, ...idle].map(
     (socket, index) => new Promise(resolve => socket.resume().on('close', () => resolve(index))),
   )

@@ -43,37 +43,37 @@ const urlOf = ({ http }: ServedBroker) => `http://127.0.0.1:${http[0]!.port}`
 
 test('an embedded broker serves HTTP only on request', async () => {
   const { broker } = await startLiveBroker()
-  expect(broker.httpAddress).toBeUndefined()
+  expect(() => broker.httpUrl).toThrow('is not served')
 })
 
 test('serves liveness, readiness and metrics over HTTP', async () => {
   const { broker } = await startLiveBroker({ httpPort: 0 })
-  expect(broker.httpAddress).toMatch(/^http:\/\/127\.0\.0\.1:\d+$/)
-  const live = await fetch(`${broker.httpAddress}/health/live`)
+  expect(broker.httpUrl).toMatch(/^http:\/\/127\.0\.0\.1:\d+$/)
+  const live = await fetch(`${broker.httpUrl}/health/live`)
   expect([live.status, await live.json()]).toEqual([200, { status: 'ready' }])
-  const ready = await fetch(`${broker.httpAddress}/health/ready`)
+  const ready = await fetch(`${broker.httpUrl}/health/ready`)
   const checks = ['listeners', 'log directories', 'group coordinator'].map(name => ({ name, ok: true }))
   expect([ready.status, await ready.json()]).toEqual([200, { status: 'ready', checks }])
-  const metrics = await fetch(`${broker.httpAddress}/metrics?from=here`)
+  const metrics = await fetch(`${broker.httpUrl}/metrics?from=here`)
   expect(metrics.headers.get('content-type')).toBe('text/plain; version=0.0.4; charset=utf-8')
   expect(readPrometheusText(await metrics.text()).get('loggerhead_connections')?.samples).toHaveLength(1)
 })
 
 test('serves the probes of etcd beside the metrics, where kubeadm asks for them', async () => {
   const { broker } = await startLiveBroker({ httpPort: 0 })
-  const ask = async (path: string) => (await fetch(`${broker.httpAddress}${path}`)).text()
+  const ask = async (path: string) => (await fetch(`${broker.httpUrl}${path}`)).text()
   expect(await ask('/health?exclude=NOSPACE&serializable=true')).toBe('{"health":"true","reason":""}')
   expect([await ask('/livez'), await ask('/readyz')]).toEqual(['ok\n', 'ok\n'])
 })
 
 test('refuses other paths and methods', async () => {
   const { broker } = await startLiveBroker({ httpPort: 0 })
-  const missing = await fetch(`${broker.httpAddress}/other`)
+  const missing = await fetch(`${broker.httpUrl}/other`)
   expect([missing.status, ((await missing.json()) as { paths: string[] }).paths]).toEqual([
     404,
     ['/health/live', '/health/ready', '/metrics'],
   ])
-  const posted = await fetch(`${broker.httpAddress}/metrics`, { method: 'POST', body: 'x' })
+  const posted = await fetch(`${broker.httpUrl}/metrics`, { method: 'POST', body: 'x' })
   expect([posted.status, posted.headers.get('allow')]).toEqual([405, 'GET, HEAD'])
 })
 
@@ -285,11 +285,9 @@ test('metrics and the key-value store can be served with TLS', async () => {
       )
       asking.once('error', reject).end(body)
     })
-  expect(await ask(`${broker.httpAddress}/health/live`)).toContain('status')
-  expect(await ask(`${broker.kvAddress}/v3/kv/range`, { method: 'POST' }, '{"key":"YQ=="}')).toContain(
-    '"header"',
-  )
-  const client = connect(broker.kvAddress!, { ca })
+  expect(await ask(`${broker.httpUrl}/health/live`)).toContain('status')
+  expect(await ask(`${broker.kvUrl}/v3/kv/range`, { method: 'POST' }, '{"key":"YQ=="}')).toContain('"header"')
+  const client = connect(broker.kvUrl, { ca })
   await once(client, 'connect')
   expect((client.socket as TLSSocket).alpnProtocol).toBe('h2')
   client.destroy()

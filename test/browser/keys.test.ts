@@ -56,9 +56,9 @@ test('a user creates the first key with a time to live, and watches its lease ru
 test("a user logs in to the store, sees only its role's keys, and hostile ones do no harm", async ({
   site,
 }) => {
-  const broker = await site.broker({ kvPort: 0 })
+  const broker = await site.broker({ kv: true })
   const etcd = async (path: string, body: object = {}) => {
-    const response = await fetch(`${broker.kvAddress}/v3/auth/${path}`, {
+    const response = await fetch(`${broker.kvUrl}/v3/auth/${path}`, {
       method: 'POST',
       body: JSON.stringify(body),
     })

@@ -27,11 +27,11 @@ test('closes one connection too many, and accepts another after one has closed',
 })
 
 test('the limits count the connections to the key-value store, too', async () => {
-  const { broker, connect } = await startLiveBroker({ config: { 'max.connections': 2 }, kvPort: 0 })
-  const client = await RpcClient.connect([broker.kvAddress!], 60_000) // the first client opens the store
+  const { broker, connect } = await startLiveBroker({ config: { 'max.connections': 2 }, kv: true })
+  const client = await RpcClient.connect([broker.kvUrl], 60_000) // the first client opens the store
   expect(await gaugeOf(broker, 'loggerhead_kv_connections')).toBe(1)
   expect(await isServed(await connect())).toBe(false)
-  await expect(fetch(`${broker.kvAddress}/health`)).rejects.toThrow()
+  await expect(fetch(`${broker.kvUrl}/health`)).rejects.toThrow()
   expect(await hitsOf(broker, 'max.connections')).toBe(2)
   client.close()
   await until(async () => (await gaugeOf(broker, 'loggerhead_kv_connections')) === 0)

@@ -30,9 +30,9 @@ test('a write that is too large is refused', async () => {
 test('a write over HTTP can be as large as one with gRPC, and memory is limited', async () => {
   const requestBytes = 6_000_000
   const config = { 'loggerhead.kv.request.max.bytes': requestBytes }
-  const { broker } = await startLiveBroker({ kvPort: 0, config })
+  const { broker } = await startLiveBroker({ kv: true, config })
   const put = (path: string, method: string, body: string | Buffer) =>
-    fetch(`${broker.kvAddress}${path}`, { method, body }).then(async one => [one.status, await one.text()])
+    fetch(`${broker.kvUrl}${path}`, { method, body }).then(async one => [one.status, await one.text()])
   const plain = (bytes: number) => put('/kv/v1/keys/plain', 'PUT', Buffer.alloc(bytes))
   const json = (bytes: number) => {
     const [key, value] = [Buffer.from('json'), Buffer.alloc(bytes)].map(one => one.toString('base64'))
@@ -93,12 +93,12 @@ test('a transaction with too many operations is refused', async () => {
 
 test('one transaction too many over HTTP is refused', async () => {
   const config = { 'loggerhead.kv.transactions.max': 1 }
-  const { broker } = await startLiveBroker({ kvPort: 0, config })
-  const begin = () => fetch(`${broker.kvAddress}/kv/v1/transactions`, { method: 'POST' })
+  const { broker } = await startLiveBroker({ kv: true, config })
+  const begin = () => fetch(`${broker.kvUrl}/kv/v1/transactions`, { method: 'POST' })
   const { id } = (await (await begin()).json()) as { id: string }
   expect((await begin()).status).toBe(429)
   expect(await hitsOf(broker, 'loggerhead.kv.transactions.max')).toBe(1)
-  await fetch(`${broker.kvAddress}/kv/v1/transactions/${id}`, { method: 'DELETE' })
+  await fetch(`${broker.kvUrl}/kv/v1/transactions/${id}`, { method: 'DELETE' })
   expect((await begin()).status).toBe(201)
 })
 

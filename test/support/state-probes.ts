@@ -358,7 +358,7 @@ export const PROBES: Record<(typeof STATE_KINDS)[number]['name'], Probe> = {
   'volumes and file systems, with their contents': {
     sources: ['service volumes', 'service files'],
     async create(scene) {
-      const url = scene.broker.httpAddress
+      const url = scene.broker.httpUrl
       await send(scene, 'PUT', `${url}/volumes/one`, { size: 512 })
       await withVolume(scene, 'one/host', async volume => {
         await volume.write(0, Buffer.from('old'))
@@ -525,7 +525,7 @@ const exists = async ({ headers }: Scene, url: string) => (await fetch(url, { he
 
 /** Sends a request to the JSON gateway of the key-value store, which leaves out empty lists. */
 const askStore = (scene: Scene, path: string, request = {}) =>
-  send(scene, 'POST', `${scene.broker.kvAddress}/v3/${path}`, request)
+  send(scene, 'POST', `${scene.broker.kvUrl}/v3/${path}`, request)
 
 const routeTo = (url: string) => [nodeWorld().network, parseAddress(new URL(url).host)!] as const
 

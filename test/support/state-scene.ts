@@ -40,7 +40,7 @@ export function optionsOf({ folder, notes }: SceneOptions) {
     ...(folder && { dataDir: `${folder}/data` }),
     ...(!notes && { topics: ['orders', 'payments', 'doomed', 'guestbook'], buckets: ['uploads', 'doomed'] }),
     dev: true,
-    kvPort: 0,
+    kv: true,
     schemaRegistry: true,
     events: true,
     s3: true,

@@ -14,7 +14,7 @@ let shop: Awaited<ReturnType<typeof startShop>>
 const lines: string[] = []
 
 beforeAll(async () => {
-  cluster = await createCluster({ schemaRegistry: true, events: true, s3: true, kvPort: 0 })
+  cluster = await createCluster({ schemaRegistry: true, events: true, s3: true, kv: true })
   shop = await startShop(cluster.env, line => lines.push(line))
 }, timeout)
 

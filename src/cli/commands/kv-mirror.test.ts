@@ -7,11 +7,11 @@ import { temporaryFolder } from '../../../test/support/live-broker.ts'
 import { createBroker } from '../../index.ts'
 
 test('creates, shows and deletes a mirror, which follows a restore of the store', async () => {
-  const broker = await createBroker({ events: true, kvPort: 0 })
+  const broker = await createBroker({ events: true, kv: true })
   onTestFinished(() => broker.close())
   const mirror = (...args: string[]) =>
     runCommand(['kv', 'mirror', ...args, '--events-url', broker.eventsUrl!])
-  const kv = (...args: string[]) => runCommand(['kv', ...args, '--endpoints', broker.kvAddress!])
+  const kv = (...args: string[]) => runCommand(['kv', ...args, '--endpoints', broker.kvUrl])
   const reach = async (revision: number) => {
     const read = async () => JSON.parse((await mirror('describe', 'm', '--json')).lines[0]!).status.revision
     await expect.poll(read, { timeout: 20_000 }).toBeGreaterThanOrEqual(revision)

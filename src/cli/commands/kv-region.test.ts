@@ -6,10 +6,10 @@ import { runCommand } from '../../../test/support/command-line.ts'
 import { createBroker } from '../../index.ts'
 
 async function start() {
-  const broker = await createBroker({ kvPort: 0 })
+  const broker = await createBroker({ kv: true })
   onTestFinished(() => broker.close())
   await broker.kv.put('n', '1') // this opens the store, which can take longer than a command waits
-  const run = (...args: string[]) => runCommand(['kv', 'region', ...args, '--endpoints', broker.kvAddress!])
+  const run = (...args: string[]) => runCommand(['kv', 'region', ...args, '--endpoints', broker.kvUrl])
   return { kv: broker.kv, run }
 }
 

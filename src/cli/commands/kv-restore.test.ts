@@ -56,14 +56,14 @@ test('refuses a file that is damaged, has no checksum, or belongs to something e
 }, 60_000)
 
 test('fills the store of a running broker, and ends its watches', async () => {
-  const broker = await createBroker({ kvPort: 0 })
-  const { kv, kvAddress } = broker
+  const broker = await createBroker({ kv: true })
+  const { kv, kvUrl } = broker
   try {
     await kv.put('earlier', '1')
     const isEnded = expect(kv.watch('earlier').next()).rejects.toThrow('compacted')
     const file = join(folder, 'snapshot.db')
     await writeFile(file, saved)
-    const command = ['kv', 'restore', file, '--endpoints', kvAddress!]
+    const command = ['kv', 'restore', file, '--endpoints', kvUrl]
     expect(await runCommand(command)).toMatchObject({
       code: 1,
       notes: [expect.stringContaining('--replace')],

@@ -4,12 +4,12 @@ import { createBroker, type EmbeddedBroker } from '../../index.ts'
 
 let broker: EmbeddedBroker
 beforeAll(async () => {
-  broker = await createBroker({ kvPort: 0 })
+  broker = await createBroker({ kv: true })
   await broker.kv.put('a', '1') // this opens the store, which can take longer than a command waits
 }, 60_000)
 afterAll(() => broker.close())
 
-const run = (...args: string[]) => runCommand(['kv', ...args, '--endpoints', new URL(broker.kvAddress!).host])
+const run = (...args: string[]) => runCommand(['kv', ...args, '--endpoints', new URL(broker.kvUrl).host])
 
 test('move-leader names both members, and an error if there is no such member', async () => {
   const [id] = (await run('member', 'list')).lines[0]!.split(',')
@@ -43,7 +43,7 @@ test('discovery is refused, and so is a server without TLS if that is demanded',
 })
 
 test('asks for the password of a login, and twice for that of a new user', async () => {
-  const args = ['kv', 'user', 'add', 'ann', '--user', 'root', '--endpoints', broker.kvAddress!]
+  const args = ['kv', 'user', 'add', 'ann', '--user', 'root', '--endpoints', broker.kvUrl]
   expect(await runCommand(args, { secrets: ['new', 'new', 'old'] })).toMatchObject({
     lines: ['User ann created'],
     notes: ['new password for ann: ', 'the same password again: ', 'password for root: '],

@@ -20,7 +20,7 @@ interface RunOptions {
   user: string[]
   nodes?: string
   port?: string
-  kvPort?: string
+  kv?: string | true
   schemaRegistry?: string | true
   events?: string | true
   s3?: string | true
@@ -35,6 +35,7 @@ interface RunOptions {
 const examples = `
 The command finds the broker in KAFKA_BROKERS, KAFKA_BOOTSTRAP_SERVERS and LOGGERHEAD_BROKERS. With
 LOGGERHEAD_CONTROL, connectBroker() of the package can read records, inject faults and reset the broker.
+With --kv, ETCDCTL_ENDPOINTS has the URL of the key-value store.
 With --schema-registry, SCHEMA_REGISTRY_URL and LOGGERHEAD_SCHEMA_REGISTRY_URL have the URL of the registry.
 With --events, LOGGERHEAD_EVENTS_URL has the URL of the event bus.
 With --s3 or --bucket, AWS_ENDPOINT_URL_S3, AWS_REGION, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are set.
@@ -63,7 +64,7 @@ export function register(program: Command, terminal: Terminal): void {
     .option('--user <name:password>', 'require a login, and create this user; may be repeated', collect, [])
     .option('--nodes <count>', 'run a cluster of this many brokers')
     .option('-p, --port <port>', 'listen on this port (default: any free port)')
-    .option('--kv-port <port>', 'serve clients of etcd on this port')
+    .option('--kv [port]', 'serve clients of etcd, on this port or on any free one')
     .option('--schema-registry [port]', 'serve the schema registry, on this port or on any free one')
     .option('--events [port]', 'serve the event bus, on this port or on any free one')
     .option('--s3 [port]', "serve S3's API, on this port or on any free one")
@@ -97,8 +98,7 @@ async function run(command: readonly string[], options: RunOptions, terminal: Te
 }
 
 function brokerOptionsOf(options: RunOptions): ClusterOptions {
-  const { topic, set, user, nodes, port, kvPort, schemaRegistry, events, s3, bucket, data, logLevel } =
-    options
+  const { topic, set, user, nodes, port, kv, schemaRegistry, events, s3, bucket, data, logLevel } = options
   return {
     control: true,
     topics: topic.map(parseTopic),
@@ -106,7 +106,7 @@ function brokerOptionsOf(options: RunOptions): ClusterOptions {
     ...(user.length > 0 && { users: Object.fromEntries(user.map(parseUser)) }),
     ...(nodes !== undefined && { nodes: parseCount(nodes, '--nodes') }),
     ...(port !== undefined && { port: parseWhole(port, '--port') }),
-    ...(kvPort !== undefined && { kvPort: parseWhole(kvPort, '--kv-port') }),
+    kv: parseOptionalPort(kv, '--kv'),
     schemaRegistry: parseOptionalPort(schemaRegistry, '--schema-registry'),
     events: parseOptionalPort(events, '--events'),
     s3: s3 === undefined ? bucket.length > 0 : parseOptionalPort(s3, '--s3'),

@@ -42,6 +42,6 @@ test('waits for a server that starts, if the user has chosen how long', async ()
   const args = ['kv', 'get', 'a', '--endpoints', `127.0.0.1:${kvPort}`, '--command-timeout', '60s']
   const getting = runCommand([...args, '--dial-timeout', '60s'])
   expect((await runCommand(args)).notes).toEqual([expect.stringContaining('start a broker with')])
-  await startLiveBroker({ kvPort })
+  await startLiveBroker({ kv: kvPort })
   expect(await getting).toMatchObject({ code: 0, notes: [] })
 })

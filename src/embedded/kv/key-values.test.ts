@@ -153,8 +153,9 @@ describe('the store of a broker', () => {
   })
 
   test('has a port for clients of etcd only if the program asks for it', async () => {
-    expect((await start()).kvAddress).toBeUndefined()
-    expect((await start({ kvPort: 0 })).kvAddress).toMatch(/^http:\/\/127\.0\.0\.1:[1-9]\d+$/)
+    const closed = await start()
+    expect(() => closed.kvUrl).toThrow('`kv: true`')
+    expect((await start({ kv: true })).kvUrl).toMatch(/^http:\/\/127\.0\.0\.1:[1-9]\d+$/)
   })
 })
 
@@ -358,19 +359,19 @@ describe('the store of a cluster', () => {
   })
 
   test('has a port on each broker if the program asks for it, also after a restart', async () => {
-    cluster = await createCluster({ kvPort: 0 })
-    const addresses = () => [1, 2, 3].map(id => cluster.node(id).kvAddress)
+    cluster = await createCluster({ kv: true })
+    const addresses = () => [1, 2, 3].map(id => cluster.node(id).kvUrl)
     const before = addresses()
     expect(new Set(before).size).toBe(3)
     const response = await fetch(`${before[0]}/v3/cluster/member/list`, { method: 'POST', body: '{}' })
     const { members } = (await response.json()) as { members: { clientURLs: string[] }[] }
     expect(members.flatMap(({ clientURLs }) => clientURLs)).toEqual(
-      before.map(address => address!.replace('127.0.0.1', 'localhost')),
+      before.map(address => address.replace('127.0.0.1', 'localhost')),
     )
     await cluster.kill(2)
     await cluster.start(2)
     expect(addresses()).toEqual(before)
-    await expect(createCluster({ kvPort: 65_535 })).rejects.toThrow('kvPort is 65535, but must be')
+    await expect(createCluster({ kv: 65_535 })).rejects.toThrow('kv is 65535, but must be')
   })
 
   test('reports each change of a large revision once if the leader dies amid it', async () => {

@@ -20,9 +20,9 @@ const SETTINGS = {
 } as const
 
 /** Returns the status of a request, and the fields of the body. */
-async function call({ httpAddress }: EmbeddedBroker, line: string, headers: Record<string, string> = {}) {
+async function call({ httpUrl }: EmbeddedBroker, line: string, headers: Record<string, string> = {}) {
   const [method, path] = line.split(' ') as [string, string]
-  const response = await fetch(`${httpAddress}${path}`, { method, headers })
+  const response = await fetch(`${httpUrl}${path}`, { method, headers })
   const body = await response.text()
   expect(body).not.toMatch(/PRIVATE|"key"|passphraseId/)
   return { status: response.status, ...(body.startsWith('{') && JSON.parse(body)) }
@@ -55,7 +55,7 @@ test('a broker that is not the controller rotates through it, and says why if it
   const cluster = await createCluster({ config: SETTINGS })
   onTestFinished(() => cluster.close())
   const isController = async (id: number) =>
-    /activecontrollercount 1/.test(await (await fetch(`${cluster.node(id).httpAddress}/metrics`)).text())
+    /activecontrollercount 1/.test(await (await fetch(`${cluster.node(id).httpUrl}/metrics`)).text())
   const own = (await isController(1)) ? 2 : 1
   const post = (command: string) => call(cluster.node(own), `POST /certificates/${command}`)
   const rolesAfter = async (command: string) =>
