@@ -39,6 +39,7 @@ export async function writeDeclarations(folder) {
       throw new Error('the sources have type errors')
     await build({
       cwd: scratch,
+      checks: { bundlerTimings: false },
       input: Object.fromEntries(entryPoints.map(({ name }) => [`${name}.d`, join(scratch, `${name}.d.ts`)])),
       external: id => !id.startsWith('.') && !isAbsolute(id),
       plugins: [besideImporter, dts({ dtsInput: true, generator: 'oxc', tsconfig: false })],

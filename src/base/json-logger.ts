@@ -4,6 +4,7 @@
  * (docs/decisions/0005-log-library-on-demand.md).
  */
 import { configure } from 'safe-stable-stringify'
+import { list, refuse } from './arguments.ts'
 import { isError } from './built-ins.ts'
 import type { LogFields, Logger, LogLevel } from './logger.ts'
 import { nodeClock } from './node/node-clock.ts'
@@ -23,6 +24,7 @@ const RANKS: Record<LogLevel, number> = { trace: 0, debug: 1, info: 2, warn: 3, 
 const stringify = configure({ deterministic: false, maximumDepth: 8 })
 
 export function createLogger({ level, pretty, write = writeToStdout }: LoggerOptions): Logger {
+  if (!Object.hasOwn(RANKS, level)) refuse('logLevel', level, list(Object.keys(RANKS)))
   return new JsonLogger(level, pretty ? line => write(prettyLine(line)) : write)
 }
 

@@ -244,12 +244,13 @@ export class BrokerConnection {
     return {
       data: (bytes: Buffer) => {
         if (isFirst && bytes[0] === TLS_ALERT) return this.#fail(this.#tlsRequired())
-        isFirst = false
         try {
           assembler.push(bytes)
         } catch (error) {
-          this.#fail(new ConnectionError(this.address, (error as Error).message))
+          const options = isFirst ? { code: 'not-kafka' } : {}
+          this.#fail(new ConnectionError(this.address, (error as Error).message, options))
         }
+        isFirst = false
       },
       drain() {},
       close: (reason?: Error) => {

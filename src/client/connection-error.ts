@@ -6,7 +6,7 @@ export class ConnectionError extends Error {
   readonly address: Address
   /**
    * The system's error code, such as ECONNREFUSED, or the name of a problem: `tls-required`,
-   * `tls-missing`, `login-required`, `certificate-doubted`, or one of those in `base/tls`.
+   * `tls-missing`, `login-required`, `certificate-doubted`, `not-kafka`, or one of those in `base/tls`.
    */
   readonly code: string | undefined
   /**

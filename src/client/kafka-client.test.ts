@@ -205,7 +205,10 @@ describe('a connection', () => {
       /no answer to ApiVersions in 0.1 s/,
     )
     const web = await peer(() => [Buffer.from('HTTP/1.1 400 Bad Request\r\n\r\n')])
-    await expect(BrokerConnection.open(addressOf(web), settings)).rejects.toThrow(/looks like HTTP/)
+    await expect(BrokerConnection.open(addressOf(web), settings)).rejects.toMatchObject({
+      code: 'not-kafka',
+      message: expect.stringContaining('looks like HTTP'),
+    })
     const gone = await world.network.listen(addressOf(0), () => ({ data() {}, drain() {}, close() {} }))
     await gone.close()
     await expect(BrokerConnection.open(gone.address, settings)).rejects.toMatchObject({

@@ -66,6 +66,9 @@ test('the helpers name what is wrong', async () => {
   await using broker = await createBroker({ topics: ['orders'] })
   const options = { topics: ['orders'], sink: 'http://localhost:9/hook', timeout: '1 minute' }
   await expect(broker.subscribe('billing', options)).rejects.toThrow(/^timeout: a duration/)
+  await expect(broker.subscribe('billing', { ...options, from: 'start' })).rejects.toThrow(
+    /^from: must be earliest, latest, or a time/,
+  )
   await expect(broker.subscription('')).rejects.toThrow(TypeError)
   await expect(broker.retryNow('billing')).rejects.toThrow('no subscription billing')
 })

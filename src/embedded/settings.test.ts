@@ -45,3 +45,7 @@ test('refuses an invalid value, and names its setting', async () => {
     'num.partitions=0 (createBroker): must be a whole number from 1',
   )
 })
+
+test('refuses an unknown level of the log', async () => {
+  await expect(startLiveBroker({ logLevel: 'verbose' as never })).rejects.toThrow('logLevel is "verbose"')
+})

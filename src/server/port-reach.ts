@@ -9,11 +9,13 @@ import { clientCertificatesOf } from '../broker/certificates/listener-tls.ts'
 import { isLoopback } from '../broker/settings/listeners.ts'
 import type { Config } from '../broker/settings/load.ts'
 import { isWildcard } from '../broker/settings/quorum.ts'
+import { allSettings } from '../services/catalogue.ts'
 import { formatEndpoint, hasTls } from '../services/endpoints.ts'
 import type { Port } from '../services/port.ts'
 
 export function notServedText({ title, setting }: Pick<Port, 'title' | 'setting'>): string {
-  return `${title} is not served here, because ${setting} is empty: give it an address`
+  const allowed = allSettings().get(setting)?.setting.allowed ?? 'an address'
+  return `${title} is not served here, because ${setting} is empty: before the broker starts, set it to ${allowed}`
 }
 
 /**

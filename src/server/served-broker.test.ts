@@ -117,6 +117,10 @@ test('a port in use prevents the start, and the error says what to do', async ()
   await expect(refused).rejects.toThrow(
     `loggerhead.http.port=${port} is in use: stop the program that uses it, or choose another port, 0 for any free port, or -1 for none`,
   )
+  await expect(createBroker({ port, dataDir })).rejects.toMatchObject({
+    code: 'EADDRINUSE',
+    message: expect.stringMatching(`^port ${port} is in use on 127.0.0.1: .* another \`port\``),
+  })
   taken.close()
   // This start succeeds only if the failed start has released the folder and the port.
   await (await createBroker({ httpPort: port, dataDir })).close()

@@ -123,8 +123,19 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
   } catch (error) {
     started.reject(error)
     await Promise.all([closeServices(), healthPort?.close()])
-    throw error
+    throw options.isEmbedded ? withAdvice(error) : error
   }
+}
+
+/** Adds the remedy if Kafka's port cannot be opened. The command line has advice of its own. */
+function withAdvice(error: unknown): unknown {
+  const { code, address, port } = (error ?? {}) as { code?: string; address?: string; port?: number }
+  const problems: Record<string, string> = {
+    EADDRINUSE: `port ${port} is in use on ${address}: stop the program that uses it, or choose another \`port\`, such as 0 for any free one`,
+    EADDRNOTAVAIL: `${address} is not an address of this machine: choose another \`host\`, such as localhost`,
+  }
+  const problem = code && problems[code]
+  return problem ? Object.assign(new Error(problem, { cause: error }), { code, address, port }) : error
 }
 
 function addressesOf(services: readonly HostedService[]): ServedBroker['ports'] {

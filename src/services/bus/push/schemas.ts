@@ -23,12 +23,13 @@ const duration = (least: string, most: string) => {
   )
 }
 const count = between(0, Number.MAX_SAFE_INTEGER)
-const A_TIME = 'a time such as 2026-03-01T12:00:00Z, from 1970 on'
-const time = v.pipe(
-  v.string(),
-  v.regex(TIME, A_TIME),
-  v.check(text => Date.parse(text) >= 0, A_TIME),
-)
+
+/** A union reports the message of a time for every text, so that message must name the other choices too. */
+function timeOr<const Other extends v.GenericSchema>(other: Other, choices: string) {
+  const message = `must be ${choices}, or a time such as 2026-03-01T12:00:00Z, from 1970 on`
+  const isAfter1970 = v.check((text: string) => Date.parse(text) >= 0, message)
+  return v.union([other, v.pipe(v.string(), v.regex(TIME, message), isAfter1970)], message)
+}
 
 export const subscriptionName = v.pipe(
   v.string(),
@@ -44,10 +45,7 @@ export const specSchema = v.strictObject({
   sink: v.pipe(v.string(), v.maxLength(2_048)),
   filters: v.optional(filtersSchema, []),
   /** Where delivery begins in the topics that the subscription does not have yet. */
-  from: v.optional(
-    v.union([v.picklist(['earliest', 'latest']), time], `earliest, latest, or ${A_TIME}`),
-    'latest',
-  ),
+  from: v.optional(timeOr(v.picklist(['earliest', 'latest']), 'earliest, latest'), 'latest'),
   format: v.optional(v.picklist(['structured', 'binary', 'raw']), 'structured'),
   /** The pauses after the first, second and further failed attempts. */
   retry: v.optional(v.pipe(v.array(duration('1ms', '7d')), v.maxLength(50)), [
@@ -74,9 +72,9 @@ export const rangeSchema = v.strictObject({
   topic: v.optional(topicName),
   partition: v.optional(between(0)),
   /** The default is the oldest record. For a redrive, it is where the last one has ended. */
-  from: v.optional(v.union([time, count], `an offset, or ${A_TIME}`)),
+  from: v.optional(timeOr(count, 'an offset')),
   /** The default is the end. A replay never goes beyond what the subscription has read. */
-  to: v.optional(v.union([time, count], `an offset, or ${A_TIME}`)),
+  to: v.optional(timeOr(count, 'an offset')),
 })
 
 export const attemptSchema = v.object({
