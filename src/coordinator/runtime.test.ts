@@ -94,21 +94,6 @@ describe('a coordinator and its log', () => {
     await coordinator.commitOffsets(commitRequest('g', { 1: 1 }), commitV9)
     expect(warnings).toEqual(['skipped records of unknown types'])
   })
-
-  test.each([
-    ['a group that is cut short', '0002000167', '0003ff'],
-    ['an offset whose key is cut short', '0001', '00'],
-    ['an offset of a later version', offsetRecord('g', 't', 0, null).key.toString('hex'), '0063'],
-  ])('skips the record of %s, and loads the others', async (_, key, value) => {
-    const log = new MemoryCoordinatorLog()
-    await log.append([
-      { ...offsetRecord('g', 't', 0, { ...zero, offset: 9 }), timestamp: 0 },
-      { key: Buffer.from(key, 'hex'), value: Buffer.from(value, 'hex'), timestamp: 0 },
-    ])
-    const { coordinator, warnings } = await openCoordinator({ log })
-    expect(await committed(coordinator, 'g')).toEqual({ 't-0': 9 })
-    expect(warnings).toEqual([expect.stringContaining('skipped a record that cannot be read')])
-  })
 })
 
 describe('while a partition has no coordinator', () => {

@@ -22,7 +22,6 @@
  * is stored for this: a transaction must not replace an offset that was committed later without one.
  */
 import { isPromise } from '../../base/built-ins.ts'
-import { groupRecords } from '../../protocol/internal/coordinator-records.ts'
 import { isEnd, type LoggedEnd, type LoggedEntry, type LoggedRecord } from '../../protocol/logged-entry.ts'
 import { prefixRange } from '../../storage/engine/prefix-range.ts'
 import type { Operation } from '../../storage/engine.ts'
@@ -52,7 +51,6 @@ const NOTHING = Buffer.alloc(0)
 /** The stored state of one partition. */
 export class GroupStore {
   readonly state: PartitionState
-  readonly recordTypes = groupRecords
   readonly #pending = new PendingOffsets()
   /**
    * Encoded names of groups whose names are known to be in the store (as keys of kind `n`), as latin1

@@ -34,7 +34,6 @@ export interface StoredState {
 
 export class ShareStateStore implements AppliedStore {
   readonly state: PartitionState
-  readonly recordTypes = shareStateRecords
 
   private constructor(state: PartitionState) {
     this.state = state

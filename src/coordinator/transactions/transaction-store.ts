@@ -8,7 +8,6 @@
  *     o  transactional id   → empty; marks an id with a transaction that has not ended
  */
 import { isPromise } from '../../base/built-ins.ts'
-import { transactionRecords } from '../../protocol/internal/coordinator-records.ts'
 import { isEnd, type LoggedEntry } from '../../protocol/logged-entry.ts'
 import type { Operation } from '../../storage/engine.ts'
 import { type PartitionState, REST_START } from '../../storage/state/partition-state.ts'
@@ -27,7 +26,6 @@ export interface StoredTransaction {
 
 export class TransactionStore implements AppliedStore {
   readonly state: PartitionState
-  readonly recordTypes = transactionRecords
   /** The ids that have a key of kind `o`. */
   readonly #open = new Set<string>()
 
