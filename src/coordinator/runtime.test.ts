@@ -94,6 +94,16 @@ describe('a coordinator and its log', () => {
     await coordinator.commitOffsets(commitRequest('g', { 1: 1 }), commitV9)
     expect(warnings).toEqual(['skipped records of unknown types'])
   })
+
+  test.each([
+    ['a group that is cut short', '0002000167', '0003ff'],
+    ['a group of a later version', '0002000167', '0063'],
+  ])('refuses a log with %s, and names a remedy', async (_, key, value) => {
+    const log = new MemoryCoordinatorLog()
+    await log.append([{ key: Buffer.from(key, 'hex'), value: Buffer.from(value, 'hex'), timestamp: 0 }])
+    const { warnings } = await openCoordinator({ log })
+    expect(warnings).toEqual([expect.stringContaining('the broker that wrote it')])
+  })
 })
 
 describe('while a partition has no coordinator', () => {

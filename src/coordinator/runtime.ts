@@ -12,6 +12,7 @@ import type { Clock, Timer } from '../base/clock.ts'
 import { Semaphore } from '../base/semaphore.ts'
 import { errorCodeOf } from '../protocol/error-code-of.ts'
 import { ErrorCode, KafkaError } from '../protocol/errors.ts'
+import { DecodeError } from '../protocol/reader.ts'
 import type { StateEngine } from '../storage/state/state-engine.ts'
 import type { CoordinatorLog } from './coordinator-log.ts'
 import type { CoordinatorLogger } from './coordinator-logger.ts'
@@ -150,7 +151,8 @@ export class CoordinatorRuntime<C extends PartitionCoordinator> {
       // If a disk has failed, loading fails every second for each partition. The rate of this message is
       // therefore limited.
       const fields = { partition: partitionIndex, err: error }
-      this.#logger.limited('load', fields, 'coordinator could not be loaded; retrying')
+      const text = error instanceof DecodeError ? UNDECODABLE : 'coordinator could not be loaded; retrying'
+      this.#logger.limited('load', fields, text)
       this.#loadLater(partitionIndex, led, RELOAD_DELAY_MS)
       return
     }
@@ -182,6 +184,9 @@ export class CoordinatorRuntime<C extends PartitionCoordinator> {
   }
 }
 
+const UNDECODABLE =
+  'coordinator could not be loaded, because its log has a record that this version cannot decode; ' +
+  'serve the folder with the broker that wrote it. loggerhead dump shows the record'
 const RELOAD_DELAY_MS = 1_000
 /**
  * Maximum number of logs that are read at the same time. For each of these logs, some records are in memory.
