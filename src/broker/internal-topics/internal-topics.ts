@@ -163,9 +163,11 @@ export class InternalTopics {
     this.#ownerOf(partition)?.follow(partition)
   }
 
-  #ownerOf({ topic }: Partition): TopicOwner | undefined {
+  #ownerOf({ topic, topicId }: Partition): TopicOwner | undefined {
     const owner = this.#findOwner(topic)
-    if (owner) this.onReplica.notify(topic)
+    // The leader of a deleted topic steps down after its owner has left. The owner must not open it again.
+    if (!owner || !this.#options.cluster.metadata.findTopicById(topicId)) return undefined
+    this.onReplica.notify(topic)
     return owner
   }
 

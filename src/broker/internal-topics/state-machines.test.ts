@@ -132,6 +132,20 @@ test('a deleted topic closes its machines, and the next use begins with empty on
     expect(machine.keys).toEqual(['new'])
   }))
 
+test('no machine stays open after its topic was deleted, not even on the leader', () => {
+  const opened: Notes[] = []
+  const open = async (log: ReplicatedLog) => opened[opened.push(new Notes(log)) - 1]!
+  return play(
+    async cluster => {
+      await (await allOf(cluster))[0]!.add('old')
+      await deleteTopics(cluster.client, [TOPIC])
+      await cluster.pause(1_000)
+      expect(opened.filter(({ events }) => !events.includes('close'))).toHaveLength(0)
+    },
+    { open },
+  )
+})
+
 test('a machine that cannot be opened leaves the broker running, and its next use tries again', () => {
   let isBroken = true
   const open = async (log: ReplicatedLog) => (isBroken ? Promise.reject(new Error('broken')) : new Notes(log))
