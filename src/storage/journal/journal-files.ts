@@ -41,7 +41,7 @@ export class JournalFiles {
   #nextNumber = 0
   /** Files with unsynced writes. */
   readonly #unsynced = new Set<File>()
-  #syncing: Promise<unknown> = Promise.resolve()
+  #syncing = Promise.resolve()
   #preparing: Promise<void> | undefined
   #advancing: Promise<void> | undefined
   #wakeWaiter: (() => void) | undefined
@@ -188,7 +188,8 @@ export class JournalFiles {
   async syncUnsynced(): Promise<void> {
     const files = [...this.#unsynced]
     this.#unsynced.clear()
-    this.#syncing = Promise.all([this.#syncing, ...files.map(file => file.sync())])
+    // The result is dropped, because it would contain the results of all earlier syncs.
+    this.#syncing = Promise.all([this.#syncing, ...files.map(file => file.sync())]).then(() => {})
     await this.#syncing
   }
 

@@ -5,6 +5,7 @@
  * time, the second write begins after the first has ended. A write does nothing if the file already has the
  * current epochs.
  */
+import { ownCopyOf } from '../../base/buffer-pool.ts'
 import { type Disk, replaceFile } from '../../base/disk.ts'
 import type { LeaderEpochs } from './leader-epochs.ts'
 
@@ -38,6 +39,6 @@ export class EpochsFile {
     if (this.#written?.equals(bytes)) return
     this.#written = undefined
     await replaceFile(this.#disk, this.#path, bytes)
-    this.#written = bytes
+    this.#written = ownCopyOf(bytes)
   }
 }

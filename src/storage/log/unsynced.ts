@@ -14,7 +14,7 @@ import type { Segment } from './segment.ts'
 export class Unsynced {
   readonly #clock: Clock
   readonly #segments = new Set<Segment>()
-  #syncing: Promise<unknown> = Promise.resolve()
+  #syncing = Promise.resolve()
   #records = 0
   /** Time of the oldest unsynced write on the monotonic clock, or −1 if there is none. */
   #since = -1
@@ -103,7 +103,8 @@ export class Unsynced {
     const segments = [...this.#segments].filter(segment => !segment.isDeleted)
     const isNews = this.hasDirect || this.hasJournaled
     this.#segments.clear()
-    this.#syncing = Promise.all([this.#syncing, ...segments.map(segment => segment.sync())])
+    // The result is dropped, because it would contain the results of all earlier syncs.
+    this.#syncing = Promise.all([this.#syncing, ...segments.map(segment => segment.sync())]).then(() => {})
     await this.#syncing
     if (!isNews) return false
     if (this.#directEnd <= endOffset) this.#directEnd = -1

@@ -17,6 +17,7 @@
  */
 
 import { AssertionError } from '../../base/assert.ts'
+import { ownCopyOf } from '../../base/buffer-pool.ts'
 import { isPromise } from '../../base/built-ins.ts'
 import { hasCode } from '../../base/disk.ts'
 import { KafkaError } from '../../protocol/errors.ts'
@@ -70,8 +71,8 @@ export class PartitionState {
     this.#engine = engine
     this.owner = owner
     this.#onBroken = onBroken
-    this.#prefixes = prefixesOf(owner)
-    this.#appliedKey = this.frontKey(APPLIED)
+    this.#prefixes = prefixesOf(owner).map(ownCopyOf)
+    this.#appliedKey = ownCopyOf(this.frontKey(APPLIED))
     this.#origin = owner.incarnation + FORMATS[owner.kind]
   }
 
