@@ -294,7 +294,8 @@ export class HostedService {
   }
 
   #logBug(error: unknown): void {
-    logBug(this.#context.logger, `the service ${this.definition.name}`, error)
+    // Requests that are under way may fail in any way while the service closes.
+    if (!this.#isClosed) logBug(this.#context.logger, `the service ${this.definition.name}`, error)
   }
 }
 

@@ -16,6 +16,7 @@ import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { PartitionReplicatedLog } from '../../cluster/partitions/partition-replicated-log.ts'
 import { identityOf } from '../../cluster/partitions/partitions.ts'
 import { KvAuthorizer } from '../../kv/access/kv-authorizer.ts'
+import { KvError } from '../../kv/errors.ts'
 import type { Limits } from '../../kv/limits.ts'
 import { memberIdOf } from '../../kv/member-id.ts'
 import { AutoCompaction } from '../../kv/region/auto-compaction.ts'
@@ -124,7 +125,7 @@ export class RunningStore implements KvNode {
       this.#restart = undefined
       this.#reopenAfter(0)
       this.#partition = undefined
-      this.#replaced.abort()
+      this.#replaced.abort(new KvError('NO_LEADER'))
     } else
       this.#open()
         .then(({ log }) => log.jumpIfDue())
@@ -146,7 +147,7 @@ export class RunningStore implements KvNode {
 
   async close(): Promise<void> {
     // The store may still be opening, and waits as long as the disk is full.
-    this.#closing.abort()
+    this.#closing.abort(new KvError('STOPPED'))
     this.#restart?.cancel()
     await this.#end()
   }
