@@ -12,6 +12,7 @@ import { pathToFileURL } from 'node:url'
 import { sleep, until } from '../../compat-tests/support/process.ts'
 import { withinTime } from '../../src/base/clock.ts'
 import { nodeWorld } from '../../src/base/node/node-world.ts'
+import { alterConfigs } from '../../src/client/admin/configs.ts'
 import { deleteGroup, listGroups } from '../../src/client/groups.ts'
 import type { Draw } from '../crash/draw.ts'
 import type { Report } from '../crash/report.ts'
@@ -187,6 +188,10 @@ export class Soak {
     await topics.deleteAll().finally(() => topics.close())
     await withClient(addresses, async client => {
       for (const { group } of await listGroups(client)) await deleteGroup(client, group)
+      // No setting of the broker makes the segments of this topic small.
+      const small = { name: 'segment.bytes', operation: 'set', value: `${1 << 20}` } as const
+      const refusal = await alterConfigs(client, { type: 'topic', name: '__push_state' }, [small])
+      if (refusal) throw refusal
     })
     const { registryPort, storePort } = nodes[0]!
     for (const subject of await insist(registryPort, 'GET', '/subjects?deleted=true&subjectPrefix=:*:'))
