@@ -1,3 +1,4 @@
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { afterEach, expect, test } from 'vitest'
@@ -142,6 +143,7 @@ test.runIf(process.platform === 'linux')('one address cannot keep the others fro
 
 test('bodies in tiny chunks arrive whole, and take turns', async () => {
   const turn = { bytes: 0, bytesMax: 0 }
+  let parts = 0
   const { listener } = await serve(async ({ body }) => {
     let bytes = 0
     for await (const { length } of body) {
@@ -149,6 +151,7 @@ test('bodies in tiny chunks arrive whole, and take turns', async () => {
       turn.bytes += length
       turn.bytesMax = Math.max(turn.bytesMax, turn.bytes)
       bytes += length
+      parts++
     }
     return { status: 200, body: `${bytes} bytes` }
   })
@@ -161,6 +164,7 @@ test('bodies in tiny chunks arrive whole, and take turns', async () => {
   for (const { socket } of clients) socket.write(`${socket.bytesWritten ? '' : request}${chunks}0\r\n\r\n`)
   for (const answer of answers) expect(String(await answer)).toContain('10000 bytes')
   expect(turn.bytesMax).toBeLessThan(25_000)
+  expect(parts).toBeLessThan(15_000)
 })
 
 test('closes a connection that sends another request before the response', async () => {
@@ -174,12 +178,16 @@ test('closes a connection that sends another request before the response', async
     await gate
     return hello
   })
+  let parsed = 0
+  const count = () => void parsed++
+  subscribe('http.server.request.start', count)
   const socket = connect(listener.address.port, '127.0.0.1')
   socket.on('error', () => {})
   socket.write('GET / HTTP/1.1\r\nHost: x\r\n\r\n'.repeat(50))
   await once(socket.resume(), 'close')
+  unsubscribe('http.server.request.start', count)
   letGo()
-  expect(asked).toBe(1)
+  expect({ asked, parsed }).toEqual({ asked: 1, parsed: 2 })
 })
 
 test('answers several requests on one connection, one after another', async () => {

@@ -124,10 +124,7 @@ export class Http1Server {
     })
     const begin = (isAsking: boolean) => (request: IncomingMessage, response: ServerResponse) => {
       const { socket } = request
-      if (this.#lastRequests.get(socket)?.isAnswered === false) {
-        this.#pieces.note()
-        return void socket.destroy()
-      }
+      if (this.#lastRequests.get(socket)?.isAnswered === false) return this.#pieces.disconnect(socket)
       if ('transfer-encoding' in request.headers) this.#pieces.watch(request)
       const last = { url: request.url ?? '', isAnswered: false }
       this.#lastRequests.set(socket, last)

@@ -11,6 +11,8 @@ import { Semaphore } from '../../semaphore.ts'
 
 /** The pieces in one turn from which a body in chunks waits, and from which all connections do. */
 const PIECES_MAX = { ofBodies: 1_000, ofAll: 12_000 }
+/** Tells llhttp after the headers of a request that neither a body nor another request follows. */
+const STOP_PARSING = 2
 
 export class TinyPieces {
   readonly #clock: Clock
@@ -44,14 +46,32 @@ export class TinyPieces {
     })
   }
 
+  /**
+   * Disconnects a client that sends requests without waiting for the responses. Node would parse the rest of
+   * its read, and then make an error with a stack trace for each request in it.
+   */
+  disconnect(socket: Socket & { parser?: { onIncoming: () => number } }): void {
+    this.note()
+    if (socket.parser) socket.parser.onIncoming = () => STOP_PARSING
+    socket.destroy()
+  }
+
   /** Counts the chunks of a body. Node pauses the socket if `push` returns false, until `_read`. */
   watch(request: IncomingMessage): void {
     const { push, _read: read } = request
     let mustWait = false
-    request.push = chunk => {
+    // The reader would wake for each piece, which costs three times as much as the parsing.
+    const held: Buffer[] = []
+    const release = () => held.length > 0 && push.call(request, Buffer.concat(held.splice(0)))
+    request.push = (chunk: Buffer | null) => {
       this.note()
       mustWait = this.#count > PIECES_MAX.ofBodies
-      return push.call(request, chunk) && !mustWait
+      if (chunk && mustWait) {
+        if (held.push(chunk) === 1) this.#clock.soon(release)
+        return false
+      }
+      release()
+      return push.call(request, chunk)
     }
     let isWaiting = false
     request._read = size => {
