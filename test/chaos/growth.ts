@@ -1,10 +1,12 @@
 /** Measures what a cluster holds when all data is deleted, and finds what grows from round to round. */
+import { readdir, readlink } from 'node:fs/promises'
 import { run } from '../../compat-tests/support/process.ts'
 import { collectGarbageOf } from '../attack/collecting.ts'
 import { growthPerMinute } from '../load/trend.ts'
 import { type ClusterNode, metricsOf } from './cluster.ts'
 
 const MIB = 1 << 20
+const SEGMENT = /\/\d{20}\.\w+$/
 /**
  * The growth that is no leak, in the life of one process. Sizes are in MiB. The heap also has the code that
  * V8 keeps compiling, and the disk has the open segments of internal topics, which fill slowly.
@@ -26,7 +28,7 @@ export async function takeSample(spared: ClusterNode, nodes: readonly ClusterNod
     heap: metric('nodejs_heap_size_used_bytes') / MIB,
     buffers: metric('nodejs_external_memory_bytes') / MIB,
     resident: metric('process_resident_memory_bytes') / MIB,
-    descriptors: metric('process_open_fds'),
+    descriptors: await countDescriptors(spared),
     timers: metric('loggerhead_timers'),
     disk: Math.max(...(await Promise.all(nodes.map(({ logFolder }) => sizeOf(logFolder))))),
     remote: await sizeOf(remote),
@@ -43,6 +45,18 @@ export function findGrowth(samples: readonly Sample[]): string[] {
   return figures
     .filter(figure => !(growthOf(samples, figure) <= growthMax[figure]))
     .map(figure => `${figure}: ${samples.map(sample => sample[figure].toFixed(1)).join(', ')}`)
+}
+
+/**
+ * Counts the descriptors of a node, except one for each segment that exists. The node keeps up to 1,000 of
+ * these open on purpose. A segment that is deleted, or open twice, does count.
+ */
+async function countDescriptors({ pid }: ClusterNode): Promise<number> {
+  const folder = `/proc/${pid}/fd`
+  const targets = await Promise.all(
+    (await readdir(folder)).map(name => readlink(`${folder}/${name}`).catch(() => 'closed meanwhile')),
+  )
+  return targets.length - new Set(targets.filter(target => SEGMENT.test(target))).size
 }
 
 /** Returns the MiB that a folder takes. `du` skips the files that a node deletes meanwhile. */
