@@ -1,6 +1,7 @@
 /** Builds the coordinators of groups, transactions and share partitions, and lets each own its topic. */
 import type { Random } from '../base/random.ts'
-import { GROUP_TOPIC, GroupCoordinator } from '../coordinator/group-coordinator.ts'
+import { GroupCoordinator } from '../coordinator/group-coordinator.ts'
+import { GROUP_TOPIC } from '../protocol/internal/topic-names.ts'
 import { ApiVersions } from '../protocol/messages/api-versions.ts'
 import { ClusterTopics } from './groups/cluster-topics.ts'
 import { CoordinatorOwners } from './groups/coordinator-owners.ts'

@@ -10,6 +10,7 @@
  * Hosts count, not brokers: the workers of one machine fail together.
  */
 import type { TopicView } from '../client/cluster-view.ts'
+import { GROUP_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_TOPIC } from '../protocol/internal/topic-names.ts'
 import { isOnEveryBroker } from '../services/catalogue.ts'
 import { withOwnCommand } from './own-command.ts'
 import type { Terminal } from './terminal.ts'
@@ -18,9 +19,9 @@ const PRINTED_MAX = 10
 
 /** The contents of the internal topics. */
 const STORED = new Map([
-  ['__consumer_offsets', 'consumer groups'],
-  ['__transaction_state', 'transactional ids'],
-  ['__share_group_state', 'states of share groups'],
+  [GROUP_TOPIC, 'consumer groups'],
+  [TRANSACTION_TOPIC, 'transactional ids'],
+  [SHARE_STATE_TOPIC, 'states of share groups'],
   ['__push_state', 'subscriptions and mirrors'],
 ])
 

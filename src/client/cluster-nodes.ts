@@ -7,6 +7,7 @@
  */
 
 import { KafkaError } from '../protocol/errors.ts'
+import { METADATA_TOPIC } from '../protocol/internal/topic-names.ts'
 import { DescribeCluster } from '../protocol/messages/describe-cluster.ts'
 import { DescribeQuorum } from '../protocol/messages/describe-quorum.ts'
 import { Metadata } from '../protocol/messages/metadata.ts'
@@ -98,8 +99,6 @@ export interface QuorumView {
     readonly lagMs: number
   }[]
 }
-
-export const METADATA_TOPIC = '__cluster_metadata'
 
 /** Returns undefined if the cluster does not say it, because it has no controller or is too old. */
 export async function readQuorum(client: KafkaClient): Promise<QuorumView | undefined> {

@@ -8,6 +8,8 @@
  *
  * Invariant: until `onFollowing`, a replayed record changes only the metadata, and no partition.
  */
+
+import { METADATA_TOPIC } from '../protocol/internal/topic-names.ts'
 import { DataFolderError, requireSingle } from '../storage/directory/data-folder.ts'
 import type { LogDirectory } from '../storage/directory/log-directory.ts'
 import type { ClusterOptions } from './cluster-options.ts'
@@ -19,7 +21,7 @@ import type { Quorum } from './membership/quorum.ts'
 import type { Registration } from './membership/registration.ts'
 import type { LevelRange } from './metadata/feature-level.ts'
 import { findMetadataDirectory, startAll } from './metadata/metadata-folder.ts'
-import { METADATA_LOG, METADATA_TOPIC, type Replay } from './metadata/metadata-log.ts'
+import { METADATA_LOG, type Replay } from './metadata/metadata-log.ts'
 import { hasRole, NodeRole } from './metadata/metadata-records.ts'
 import type { Partitions } from './partitions/partitions.ts'
 import type { ProducerIds } from './partitions/producer-ids.ts'

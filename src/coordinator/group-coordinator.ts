@@ -93,9 +93,6 @@ export interface Visibility {
   topic(name: string, isNamed: boolean): boolean
 }
 
-/** Topic whose partitions are the logs of the group coordinators. */
-export const GROUP_TOPIC = '__consumer_offsets'
-
 /** Part of the time that the broker may spend on the regular expressions of consumers. */
 const REGEX_SHARE = 0.25
 

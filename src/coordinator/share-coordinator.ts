@@ -15,8 +15,6 @@ import { nameOf, type ShareKey } from './share-state/share-state.ts'
 import { ShareStatePartition, type ShareStateWorld } from './share-state/share-state-partition.ts'
 import { ShareStateStore } from './share-state/share-state-store.ts'
 
-export const SHARE_STATE_TOPIC = '__share_group_state'
-
 export type ShareMethod = 'initialize' | 'read' | 'write' | 'delete' | 'summarize'
 export type InputOf<M extends ShareMethod> = Parameters<ShareStatePartition[M]>[1]
 export type OutputOf<M extends ShareMethod> = Awaited<ReturnType<ShareStatePartition[M]>>

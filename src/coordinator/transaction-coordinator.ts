@@ -9,6 +9,7 @@ import type { Clock, Timer } from '../base/clock.ts'
 import { LinearPattern, PatternError } from '../base/linear-pattern.ts'
 import type { RetentionClock } from '../base/retention-clock.ts'
 import { ErrorCode, KafkaError } from '../protocol/errors.ts'
+import { GROUP_TOPIC } from '../protocol/internal/topic-names.ts'
 import type { AddOffsetsToTxn } from '../protocol/messages/add-offsets-to-txn.ts'
 import type {
   AddPartitionsToTxn,
@@ -21,7 +22,7 @@ import type { ListTransactions } from '../protocol/messages/list-transactions.ts
 import { NO_PRODUCER_ID, type Producer } from '../protocol/record-batch.ts'
 import type { RequestOf, ResponseOf } from '../protocol/schema.ts'
 import type { CoordinatorLogger } from './coordinator-logger.ts'
-import { coordinatorPartition, GROUP_TOPIC } from './group-coordinator.ts'
+import { coordinatorPartition } from './group-coordinator.ts'
 import { appendErrorCode, CoordinatorRuntime } from './runtime.ts'
 import { openTransactionPartition } from './transactions/open-partition.ts'
 import {
@@ -32,9 +33,6 @@ import {
 } from './transactions/transaction.ts'
 import type { TransactionPartition, TransactionWorld } from './transactions/transaction-partition.ts'
 import { type StoredTransaction, TransactionStore } from './transactions/transaction-store.ts'
-
-/** Topic whose partitions are the logs of the transaction coordinators. */
-export const TRANSACTION_TOPIC = '__transaction_state'
 
 export interface TransactionSettings {
   /** `transaction.max.timeout.ms` */

@@ -11,6 +11,7 @@ import type { BrokerContext } from '../broker/context.ts'
 import type { TopicImage } from '../cluster/metadata/metadata.ts'
 import type { Partition } from '../cluster/partitions/partition.ts'
 import { type ErrorName, KafkaError } from '../protocol/errors.ts'
+import { SCHEMAS_TOPIC } from '../protocol/internal/topic-names.ts'
 import { PastTopics, type Service } from '../services/service.ts'
 import { ConsumerActivity } from './consumer-activity.ts'
 
@@ -85,7 +86,7 @@ export class Nodes {
   /** Calls `run` with the schema registry of a broker that is not cut off, and loads that if necessary. */
   onRegistry<T>(run: (registry: Service) => Promise<T>): Promise<T> {
     return this.retrying(() => {
-      const { service, whileRunning } = this.findLeader('_schemas') ?? this.newestNode
+      const { service, whileRunning } = this.findLeader(SCHEMAS_TOPIC) ?? this.newestNode
       return whileRunning(service('registry').then(run))
     })
   }

@@ -2,7 +2,7 @@
 import { until } from '../../compat-tests/support/process.ts'
 import { Place, requireOffsets } from '../../src/client/offsets.ts'
 import { createTopics, deleteTopics } from '../../src/client/topics.ts'
-import { TRANSACTION_TOPIC } from '../../src/coordinator/transaction-coordinator.ts'
+import { TRANSACTION_TOPIC } from '../../src/protocol/internal/topic-names.ts'
 import { TransactionalClient } from '../support/transactional-client.ts'
 import { type Cluster, host } from './cluster.ts'
 import { withClient } from './read-back.ts'

@@ -4,7 +4,7 @@
  */
 import type { Address } from '../../src/base/network.ts'
 import { createTopics, deleteTopics } from '../../src/client/topics.ts'
-import { SCHEMAS_TOPIC } from '../workloads/schemas/workload.ts'
+import { SCHEMAS_TOPIC } from '../../src/protocol/internal/topic-names.ts'
 import type { History } from './history.ts'
 import { RotatingClient } from './rotating-client.ts'
 

@@ -8,7 +8,7 @@
  * Other faults may spoil any of these steps. Then the stall is just a slow link.
  */
 import { pause } from '../../src/base/clock.ts'
-import { TRANSACTION_TOPIC } from '../../src/coordinator/transaction-coordinator.ts'
+import { TRANSACTION_TOPIC } from '../../src/protocol/internal/topic-names.ts'
 import type { ClusterNode, ClusterNodes } from './cluster-nodes.ts'
 import { type Fault, FOUNDERS } from './fault-plan.ts'
 import type { Simulation } from './simulation.ts'

@@ -4,7 +4,7 @@
  */
 import { pause } from '../../src/base/clock.ts'
 import { fetchShareOffsets } from '../../src/client/share/share-offsets.ts'
-import { SHARE_STATE_TOPIC } from '../../src/coordinator/share-coordinator.ts'
+import { SCHEMAS_TOPIC, SHARE_STATE_TOPIC } from '../../src/protocol/internal/topic-names.ts'
 import { stateTopic } from '../../src/services/bus/topics.ts'
 import { SINK_IP } from '../support/memory-sink.ts'
 import { checkEvents } from '../workloads/events/checker.ts'
@@ -13,7 +13,7 @@ import { EVENT_PARTITIONS, EventWorkload } from '../workloads/events/workload.ts
 import { checkSchemas } from '../workloads/schemas/checker.ts'
 import { countsOf as countSchemas } from '../workloads/schemas/history.ts'
 import { RegistryClient } from '../workloads/schemas/registry-client.ts'
-import { SCHEMAS_TOPIC, SchemaWorkload } from '../workloads/schemas/workload.ts'
+import { SchemaWorkload } from '../workloads/schemas/workload.ts'
 import { checkWorkers } from '../workloads/workers/checker.ts'
 import { countsOf as countJobs } from '../workloads/workers/history.ts'
 import { WorkerWorkload } from '../workloads/workers/workload.ts'

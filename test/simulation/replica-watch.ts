@@ -5,10 +5,10 @@
  * a running broker. In the end, all replicas must be equal.
  */
 
-import { METADATA_TOPIC } from '../../src/cluster/metadata/metadata-log.ts'
 import type { Partition } from '../../src/cluster/partitions/partition.ts'
 import type { Replica } from '../../src/cluster/replica/replica.ts'
 import { nodeOf } from '../../src/cluster/replica/replica-id.ts'
+import { METADATA_TOPIC } from '../../src/protocol/internal/topic-names.ts'
 import { readRecords } from '../../src/protocol/record.ts'
 import { batchBytesOf, isControl, producerIdOf } from '../../src/protocol/record-batch.ts'
 import type { PartitionLog } from '../../src/storage/log/partition-log.ts'

@@ -1,6 +1,6 @@
 /** Steps that tests of transactions take in a `SimulatedCluster`. */
-import { GROUP_TOPIC } from '../../src/coordinator/group-coordinator.ts'
-import { TRANSACTION_TOPIC } from '../../src/coordinator/transaction-coordinator.ts'
+
+import { GROUP_TOPIC, TRANSACTION_TOPIC } from '../../src/protocol/internal/topic-names.ts'
 import { bytesFrom } from '../simulation/replica-watch.ts'
 import type { SimulatedCluster } from './simulated-cluster.ts'
 import { itemsIn, resolveTransactions } from './transaction-log.ts'

@@ -10,9 +10,7 @@ import { assert } from '../../base/assert.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { World } from '../../base/world.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
-import { GROUP_TOPIC } from '../../coordinator/group-coordinator.ts'
-import { SHARE_STATE_TOPIC } from '../../coordinator/share-coordinator.ts'
-import { TRANSACTION_TOPIC } from '../../coordinator/transaction-coordinator.ts'
+import { GROUP_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_TOPIC } from '../../protocol/internal/topic-names.ts'
 import {
   BLOBS_ENGINE_FOLDER,
   type EngineKind,

@@ -7,8 +7,8 @@
  */
 
 import type { MetadataReplica } from '../../cluster/membership/quorum.ts'
-import { METADATA_TOPIC } from '../../cluster/metadata/metadata-log.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { METADATA_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { DescribeQuorum } from '../../protocol/messages/describe-quorum.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
 import { handler } from '../requests/handler.ts'

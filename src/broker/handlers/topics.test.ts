@@ -69,6 +69,12 @@ test.each([
   expect((await createTopic(client, internal)).errorCode).toBe(ErrorCode.NONE)
 })
 
+test('refuses a name that collides with another one, although it begins like an internal topic', async () => {
+  const { client } = await startLiveBroker()
+  await createTopic(client, '_.mine')
+  expect((await createTopic(client, '__mine')).errorCode).toBe(ErrorCode.INVALID_TOPIC_EXCEPTION)
+})
+
 test('the topics of the brokers are created although clients have reached the limits', async () => {
   const config = { 'loggerhead.topics.max': 1, 'loggerhead.partitions.max': 2 }
   const { client } = await startLiveBroker({ config })

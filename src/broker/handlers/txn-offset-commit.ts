@@ -1,8 +1,8 @@
 /**
  * TxnOffsetCommit: stores offsets of a group that count when the producer commits its transaction (KIP-447).
  */
-import { GROUP_TOPIC } from '../../coordinator/group-coordinator.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
+import { GROUP_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { TxnOffsetCommit, type TxnOffsetCommitTopic } from '../../protocol/messages/txn-offset-commit.ts'
 import { Operation, ResourceType } from '../../security/acl.ts'
 import type { RequestContext } from '../context.ts'

@@ -6,7 +6,7 @@ import { QueueMember } from '../../../test/support/heartbeat-member.ts'
 import { readPrometheusText } from '../../../test/support/prometheus-text.ts'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
 import { alterConfigs } from '../../client/admin/configs.ts'
-import { SHARE_STATE_TOPIC } from '../../coordinator/share-coordinator.ts'
+import { SHARE_STATE_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { Produce } from '../../protocol/messages/produce.ts'
 import { buildBatch } from '../../protocol/record.ts'
 

@@ -9,8 +9,8 @@
  */
 import type { Cluster } from '../../cluster/cluster.ts'
 import { ConfigResource } from '../../cluster/metadata/metadata.ts'
-import { GROUP_TOPIC } from '../../coordinator/group-coordinator.ts'
 import { KafkaError } from '../../protocol/errors.ts'
+import { GROUP_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { KeyStoreError } from '../../security/key-store/key-store-error.ts'
 import { findTopicNameFault } from '../../storage/log/segment-names.ts'
 import { parseClientMetricsSettings } from './client-metrics-settings.ts'

@@ -1,4 +1,6 @@
 /** Finds settings with which a cluster would start, but not work as its operator expects. */
+
+import { GROUP_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_TOPIC } from '../../protocol/internal/topic-names.ts'
 import type { SettingsReader } from './broker-settings.ts'
 import { isLoopback, type ListenerConfig } from './listeners.ts'
 import { areAllLocal, type QuorumConfig, quorumSettingOf } from './quorum.ts'
@@ -15,13 +17,13 @@ const BROKER_LISTENER = 'inter.broker.listener.name'
 const OPTIONAL_TLS = 'loggerhead.cluster.tls.optional'
 const SHARE_FACTOR = 'share.coordinator.state.topic.replication.factor'
 const INTERNAL_TOPICS = [
-  { setting: 'offsets.topic.replication.factor', topic: '__consumer_offsets', stores: 'consumer groups' },
+  { setting: 'offsets.topic.replication.factor', topic: GROUP_TOPIC, stores: 'consumer groups' },
   {
     setting: 'transaction.state.log.replication.factor',
-    topic: '__transaction_state',
+    topic: TRANSACTION_TOPIC,
     stores: 'transactional ids',
   },
-  { setting: SHARE_FACTOR, topic: '__share_group_state', stores: 'states of share groups' },
+  { setting: SHARE_FACTOR, topic: SHARE_STATE_TOPIC, stores: 'states of share groups' },
 ] as const
 
 /** Returns what the broker should warn about when it starts. */

@@ -6,10 +6,10 @@
  */
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { ConfigResource, goalOf } from '../../cluster/metadata/metadata.ts'
-import { GROUP_TOPIC } from '../../coordinator/group-coordinator.ts'
+import { GROUP_TOPIC, SCHEMAS_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { ListGroups } from '../../protocol/messages/list-groups.ts'
 import { OffsetFetch } from '../../protocol/messages/offset-fetch.ts'
-import { type ClusterSnapshot, emptySnapshot, SCHEMAS_TOPIC } from '../../storage/remote/cluster-snapshot.ts'
+import { type ClusterSnapshot, emptySnapshot } from '../../storage/remote/cluster-snapshot.ts'
 import type { BrokerContext } from '../context.ts'
 import { PartitionSharedLog } from '../internal-topics/partition-shared-log.ts'
 import { type Leaders, requireSuccess } from '../requests/broker-request.ts'

@@ -12,15 +12,12 @@ import { type Clock, withinTime } from '../../base/clock.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { CoordinatorLogger } from '../../coordinator/coordinator-logger.ts'
-import {
-  coordinatorPartition,
-  GROUP_TOPIC,
-  type GroupCoordinator,
-} from '../../coordinator/group-coordinator.ts'
-import { TRANSACTION_TOPIC, type TransactionCoordinator } from '../../coordinator/transaction-coordinator.ts'
+import { coordinatorPartition, type GroupCoordinator } from '../../coordinator/group-coordinator.ts'
+import type { TransactionCoordinator } from '../../coordinator/transaction-coordinator.ts'
 import type { TopicPartitions } from '../../coordinator/transactions/transaction.ts'
 import { errorCodeOf } from '../../protocol/error-code-of.ts'
 import { ErrorCode, errorName, KafkaError } from '../../protocol/errors.ts'
+import { GROUP_TOPIC, TRANSACTION_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { AddPartitionsToTxn } from '../../protocol/messages/add-partitions-to-txn.ts'
 import { WriteTxnMarkers } from '../../protocol/messages/write-txn-markers.ts'
 import type { Producer } from '../../protocol/record-batch.ts'

@@ -9,6 +9,7 @@ import { NodeDisk } from '../../base/node/node-disk.ts'
 import { NodeRandom } from '../../base/node/node-random.ts'
 import { METADATA_FOLDER } from '../../cluster/kafka-import/kafka-files.ts'
 import type { Imported } from '../../cluster/kafka-import/kafka-import.ts'
+import { SHARE_STATE_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { collectFile, configFrom } from '../config-options.ts'
 import { UsageError } from '../failure.ts'
 import { printLines } from '../output/output.ts'
@@ -134,7 +135,7 @@ function* returnedLines(roots: readonly string[], unknown: readonly string[]): I
   yield `${roots.join(' and ')} ${roots.length > 1 ? 'belong' : 'belongs'} to Apache Kafka again`
   if (unknown.length > 0)
     yield `topics that Kafka does not know because they were created after the import: ${few(unknown)}`
-  if (unknown.includes('__share_group_state'))
+  if (unknown.includes(SHARE_STATE_TOPIC))
     yield 'share groups deliver nothing until you set their offsets with `loggerhead group seek`'
 }
 

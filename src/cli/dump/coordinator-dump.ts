@@ -3,10 +3,10 @@
  * of a log tells its topic.
  */
 import { basename, dirname, resolve } from 'node:path'
-import { METADATA_TOPIC } from '../../cluster/metadata/metadata-log.ts'
 import { decodeChange } from '../../cluster/metadata/metadata-records.ts'
 import { MetadataRecordType } from '../../protocol/internal/cluster-metadata.ts'
 import { coordinatorRecordJson, RECORD_TYPES_BY_TOPIC } from '../../protocol/internal/coordinator-json.ts'
+import { METADATA_TOPIC } from '../../protocol/internal/topic-names.ts'
 
 /** Returns the type, key and value of a record as text, or undefined if this version cannot decode them. */
 export type RecordDecoder = (key: Buffer | null, value: Buffer | null) => string | undefined

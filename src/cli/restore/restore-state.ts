@@ -14,12 +14,9 @@ import { Producer } from '../../client/producer.ts'
 import { Reader } from '../../client/reader.ts'
 import { keyOf } from '../../client/topic-partition.ts'
 import { KafkaError } from '../../protocol/errors.ts'
+import { SCHEMAS_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { parseFields, records, values } from '../../services/registry/state/records.ts'
-import {
-  type ClusterSnapshot,
-  type SavedOffset,
-  SCHEMAS_TOPIC,
-} from '../../storage/remote/cluster-snapshot.ts'
+import type { ClusterSnapshot, SavedOffset } from '../../storage/remote/cluster-snapshot.ts'
 import { InputError } from '../failure.ts'
 import { namesText } from '../output/table.ts'
 import type { Report } from './plan.ts'

@@ -4,6 +4,7 @@
  * A transaction hangs if it is open in a partition, but no coordinator will ever end it there.
  */
 import { KafkaError } from '../../protocol/errors.ts'
+import { TRANSACTION_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { DescribeProducers } from '../../protocol/messages/describe-producers.ts'
 import { WriteTxnMarkers } from '../../protocol/messages/write-txn-markers.ts'
 import { errorOf } from '../error-response.ts'
@@ -29,8 +30,6 @@ export interface FoundProducers {
   /** The partitions whose leaders have not answered. */
   readonly failures: readonly (TopicPartition & { readonly error: KafkaError })[]
 }
-
-const TRANSACTION_TOPIC = '__transaction_state'
 
 /** Returns the producers of partitions, in the order of the partitions and then of the producer ids. */
 export async function describeProducers(

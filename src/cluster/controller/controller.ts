@@ -7,6 +7,7 @@
 import { jumpFrom } from '../../base/counter-jump.ts'
 import type { Random } from '../../base/random.ts'
 import { KafkaError } from '../../protocol/errors.ts'
+import { METADATA_TOPIC, SCHEMAS_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { newUuid } from '../../protocol/uuid.ts'
 import { findTopicNameFault } from '../../storage/log/segment-names.ts'
 import { ConfigResource, goalOf, type Metadata, type TopicImage } from '../metadata/metadata.ts'
@@ -70,15 +71,9 @@ export interface Placement {
  */
 export type Charge = (partitions: number) => void
 
-const RESERVED_NAMES = ['__cluster_metadata']
-const SCHEMAS_TOPIC = '_schemas'
+const RESERVED_NAMES = [METADATA_TOPIC]
 /** A client may create some of the brokers' topics too, and must not get around the limits with them. */
 const EXEMPT_PARTITIONS_MAX = 100
-
-/** The names of all internal topics begin with two underscores, except that of the schema registry. */
-export function isStateOfBrokers(topic: string): boolean {
-  return topic.startsWith('__') || topic === SCHEMAS_TOPIC
-}
 
 /** Checks requests against the metadata and the limits, and returns the resulting metadata changes. */
 export class Controller {
@@ -247,8 +242,11 @@ export class Controller {
 
   /** The few topics of the brokers are created on first use, when clients may have reached the limits. */
   #isExempt(name: string, partitions: number): boolean {
-    const isOwn = name === SCHEMAS_TOPIC || this.#settings.reservedTopics?.has(name) === true
-    return isOwn && partitions <= EXEMPT_PARTITIONS_MAX
+    return this.#isOwn(name) && partitions <= EXEMPT_PARTITIONS_MAX
+  }
+
+  #isOwn(name: string): boolean {
+    return name === SCHEMAS_TOPIC || this.#settings.reservedTopics?.has(name) === true
   }
 
   #requireFreeName(name: string): void {
@@ -262,7 +260,7 @@ export class Controller {
     }
     const like = this.#metadata.findTopicLike(name)
     // A client's topic such as `.schemas` must not keep a service from creating its own.
-    if (like && !isStateOfBrokers(name)) {
+    if (like && !this.#isOwn(name)) {
       throw new KafkaError(
         'INVALID_TOPIC_EXCEPTION',
         `Topic '${name}' collides with existing topic: ${like.name}`,

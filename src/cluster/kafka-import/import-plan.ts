@@ -10,12 +10,13 @@
  *   retention time of a topic, and that file was not given, the topic keeps its records.
  * - No topic stays tiered. What Kafka has uploaded is in the format of its plugin, and stays where it is.
  */
+
+import { GROUP_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { LOST_DIRECTORY } from '../../storage/directory/folder-identity.ts'
 import { LEVEL_FEATURE, NEWEST_LEVEL } from '../metadata/feature-level.ts'
 import { ConfigResource } from '../metadata/metadata.ts'
 import { type MetadataChange, newPartition } from '../metadata/metadata-records.ts'
 import type { KafkaMetadata } from './kafka-metadata.ts'
-import { SHARE_STATES } from './share-epochs.ts'
 
 /** A partition folder that was found on the disk. */
 export interface FoundPartition {
@@ -72,7 +73,7 @@ interface Topic {
 }
 
 /** The topics of Kafka's coordinators. */
-const INTERNAL_TOPICS = ['__consumer_offsets', '__transaction_state', SHARE_STATES]
+const INTERNAL_TOPICS = [GROUP_TOPIC, TRANSACTION_TOPIC, SHARE_STATE_TOPIC]
 
 /** Returns the metadata records for the import, and everything that the user should know about the import. */
 export function planImport(input: PlanInput): ImportPlan {
@@ -181,7 +182,8 @@ function withoutTiering(
 
 function configsOfUnlisted(name: string): ReadonlyMap<string, string> {
   // Compaction would destroy the states of share groups, whose updates have equal keys.
-  if (INTERNAL_TOPICS.includes(name) && name !== SHARE_STATES) return new Map([['cleanup.policy', 'compact']])
+  if (INTERNAL_TOPICS.includes(name) && name !== SHARE_STATE_TOPIC)
+    return new Map([['cleanup.policy', 'compact']])
   return new Map([
     ['retention.ms', '-1'],
     ['retention.bytes', '-1'],

@@ -17,6 +17,7 @@
  * - The import is complete once `loggerhead-checkpoint` is in place. Until then, `restoreKafka` can undo it.
  */
 import { type Disk, parentOf, readIfExists } from '../../base/disk.ts'
+import { METADATA_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { CHECKPOINT_FILE } from '../../storage/directory/checkpoint.ts'
 import { writeIdentity } from '../../storage/directory/data-folder.ts'
 import { isEngineFolder } from '../../storage/directory/engine-folder.ts'
@@ -26,7 +27,6 @@ import {
   parseMetaProperties,
 } from '../../storage/directory/folder-identity.ts'
 import { deletedFolderName, folderName } from '../../storage/log/segment-names.ts'
-import { METADATA_TOPIC } from '../metadata/metadata-log.ts'
 
 export const METADATA_FOLDER = folderName(METADATA_TOPIC, 0)
 const ASIDE = 'apache-kafka'

@@ -8,6 +8,7 @@
 import type { Clock } from '../../base/clock.ts'
 import { CorruptionError, type Disk, readIfExists } from '../../base/disk.ts'
 import type { Random } from '../../base/random.ts'
+import { METADATA_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { newUuid } from '../../protocol/uuid.ts'
 import {
   DataFolderError,
@@ -25,7 +26,7 @@ import { DEFAULT_LOG_SETTINGS } from '../../storage/log/log-settings.ts'
 import { readPartitionMetadata, writePartitionMetadata } from '../../storage/log/partition-metadata.ts'
 import { parseFolderName } from '../../storage/log/segment-names.ts'
 import { newDecoySecret } from '../controller/credential-alteration.ts'
-import { METADATA_TOPIC, METADATA_TOPIC_ID, MetadataLog } from '../metadata/metadata-log.ts'
+import { METADATA_TOPIC_ID, MetadataLog } from '../metadata/metadata-log.ts'
 import type { MetadataChange } from '../metadata/metadata-records.ts'
 import { Replica } from '../replica/replica.ts'
 import { type FoundPartition, type ImportPlan, planImport } from './import-plan.ts'

@@ -7,6 +7,7 @@
  */
 import type { Clock } from '../../base/clock.ts'
 import type { Disk } from '../../base/disk.ts'
+import { METADATA_TOPIC } from '../../protocol/internal/topic-names.ts'
 import {
   DataFolderError,
   findOwner,
@@ -16,7 +17,6 @@ import {
 import type { FolderIdentity } from '../../storage/directory/folder-identity.ts'
 import { emptyJournal } from '../../storage/directory/offline-directory.ts'
 import { parseFolderName } from '../../storage/log/segment-names.ts'
-import { METADATA_TOPIC } from '../metadata/metadata-log.ts'
 import {
   asideMetadata,
   isHalfImported,

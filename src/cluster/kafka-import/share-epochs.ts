@@ -15,14 +15,13 @@ import {
   readRecordValue,
   shareStateRecords,
 } from '../../protocol/internal/coordinator-records.ts'
+import { SHARE_STATE_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { buildBatch, readRecords } from '../../protocol/record.ts'
 import { batchBytesOf, isControl, lastOffsetOf, leaderEpochOf } from '../../protocol/record-batch.ts'
 import { findDamage } from '../../protocol/record-batch-check.ts'
 import { listPartitionFolders } from '../../storage/directory/data-folder.ts'
 import { parseFolderName, parseSegmentName } from '../../storage/log/segment-names.ts'
 import { isTornTail } from './kafka-metadata.ts'
-
-export const SHARE_STATES = '__share_group_state'
 
 interface StateRecord {
   readonly key: Buffer
@@ -40,7 +39,8 @@ const TYPE_BYTES = 2
 export async function forgetShareEpochs(disk: Disk, root: string): Promise<void> {
   for (const name of await listPartitionFolders(disk, root)) {
     const parsed = parseFolderName(name)
-    if (parsed?.stage === 'live' && parsed.topic === SHARE_STATES) await forgetIn(disk, `${root}/${name}`)
+    if (parsed?.stage === 'live' && parsed.topic === SHARE_STATE_TOPIC)
+      await forgetIn(disk, `${root}/${name}`)
   }
 }
 

@@ -3,12 +3,12 @@
  * crash.
  */
 import type { Logger } from '../../base/logger.ts'
+import { METADATA_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { DataFolderError, listPartitionFolders } from '../../storage/directory/data-folder.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { LogIdentity } from '../../storage/journal/journal-entry.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import { folderName } from '../../storage/log/segment-names.ts'
-import { METADATA_TOPIC } from './metadata-log.ts'
 
 /**
  * Finds out whether the metadata log has lost records, for example because it was restored from an old

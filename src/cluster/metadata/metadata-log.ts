@@ -19,7 +19,6 @@ import type { OffsetAndEpoch } from '../../storage/log/replica-checkpoint.ts'
 import type { Replica } from '../replica/replica.ts'
 import { decodeChange, encodeChange, type MetadataChange } from './metadata-records.ts'
 
-export const METADATA_TOPIC = '__cluster_metadata'
 /** Topic id that Kafka reserves for the metadata log. */
 export const METADATA_TOPIC_ID = Buffer.from('00000000000000000000000000000001', 'hex')
 export const METADATA_LOG: LogIdentity = { topicId: METADATA_TOPIC_ID, partition: 0, incarnation: 0 }

@@ -12,7 +12,6 @@
  *
  * This file is long because opening, replacing and removing a partition all share this queue.
  */
-
 import { ownCopyOf } from '../../base/buffer-pool.ts'
 import type { Clock } from '../../base/clock.ts'
 import { isSystemError } from '../../base/disk.ts'
@@ -453,7 +452,7 @@ export class Partitions {
     const home = this.#homeOf(topic, index)
     if (!home) return undefined
     const { own } = home
-    const identity = { ...identityOf(topic, index) }
+    const identity = identityOf(topic, index)
     identity.topicId = ownCopyOf(identity.topicId) // the log keeps it for its whole life
     const directory = home.directory ?? this.#directories[0]!
     this.#placed.delete(directory)

@@ -9,11 +9,12 @@ import {
   shareStateRecords,
   transactionRecords,
 } from './coordinator-records.ts'
+import { GROUP_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_TOPIC } from './topic-names.ts'
 
 export const RECORD_TYPES_BY_TOPIC: ReadonlyMap<string, RecordTypes> = new Map<string, RecordTypes>([
-  ['__consumer_offsets', groupRecords],
-  ['__transaction_state', transactionRecords],
-  ['__share_group_state', shareStateRecords],
+  [GROUP_TOPIC, groupRecords],
+  [TRANSACTION_TOPIC, transactionRecords],
+  [SHARE_STATE_TOPIC, shareStateRecords],
 ])
 
 /** Returns the type, key and value of a record, or undefined if this version cannot decode them. */

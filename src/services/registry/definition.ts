@@ -3,6 +3,7 @@
  * docs/internals/schema-registry.md follows a request through its parts.
  */
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
+import { SCHEMAS_TOPIC } from '../../protocol/internal/topic-names.ts'
 import type { ServiceDefinition } from '../service.ts'
 import { settings } from './settings.ts'
 
@@ -23,7 +24,7 @@ export const registry = {
     },
   },
   sharedTopic: {
-    name: '_schemas',
+    name: SCHEMAS_TOPIC,
     featureLevel: FeatureLevel.SCHEMAS,
     // In a record, the quotes of a schema are escaped, so it is larger than its text.
     configs: { 'cleanup.policy': 'compact', 'max.message.bytes': String(8 << 20) },

@@ -29,6 +29,7 @@ import {
   replaceFile,
   UnlockableError,
 } from '../../base/disk.ts'
+import { GROUP_TOPIC, METADATA_TOPIC, SHARE_STATE_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { listJournalFiles } from '../journal/journal-files.ts'
 import { readJournal } from '../journal/journal-recovery.ts'
 import { readPartitionMetadata } from '../log/partition-metadata.ts'
@@ -88,9 +89,6 @@ export interface BackedUp {
 
 type Copied = Pick<BackedUp, 'flaws' | 'snapshot' | 'elsewhere'>
 
-const GROUP_OFFSETS = '__consumer_offsets'
-const SHARE_STATES = '__share_group_state'
-const METADATA = '__cluster_metadata'
 /** The logs of the key-value store. */
 const STORE_FOLDERS = /^__kv(_regions)?-\d+$/
 const SNAPSHOT_COPY = 'kv-snapshot.db'
@@ -280,13 +278,13 @@ async function copyPartitions(work: CopyWork, directories: readonly CopiedDirect
     }
     return count
   }
-  for (const first of [GROUP_OFFSETS, SHARE_STATES]) await copyAll(topic => topic === first)
+  for (const first of [GROUP_TOPIC, SHARE_STATE_TOPIC]) await copyAll(topic => topic === first)
   // If a partition moves to another log directory during a search, the search may find it in neither
   // directory. The next search finds it.
   for (let round = 0; round < ROUNDS_MAX; round++) {
-    if ((await copyAll(topic => topic !== METADATA)) === 0) break
+    if ((await copyAll(topic => topic !== METADATA_TOPIC)) === 0) break
   }
-  await copyAll(topic => topic === METADATA)
+  await copyAll(topic => topic === METADATA_TOPIC)
 }
 
 async function finish(
@@ -317,7 +315,7 @@ async function finish(
   done.partitions.push(...partitions)
   done.damaged.push(...damaged)
   const { replicas } = (await readCheckpoint(disk, root))!
-  const metadata = replicas.find(({ topic }) => topic === METADATA)
+  const metadata = replicas.find(({ topic }) => topic === METADATA_TOPIC)
   done.brokers = Math.max(
     done.brokers,
     metadata ? metadata.voters.members.length + metadata.voters.learners.length : 0,

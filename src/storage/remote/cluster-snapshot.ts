@@ -60,7 +60,6 @@ export interface SnapshotObject {
   readonly kind: 'cluster' | 'kv' | 'kv part'
 }
 
-export const SCHEMAS_TOPIC = '_schemas'
 const MAGIC = 'LHCS'
 const VERSION = 1
 const ENTRIES_PER_LINE = 500

@@ -13,16 +13,14 @@ import { alterConfigs } from '../../../src/client/admin/configs.ts'
 import { errorOf } from '../../../src/client/error-response.ts'
 import type { KafkaClient } from '../../../src/client/kafka-client.ts'
 import { Producer } from '../../../src/client/producer.ts'
+import { SCHEMAS_TOPIC } from '../../../src/protocol/internal/topic-names.ts'
 import { Produce } from '../../../src/protocol/messages/produce.ts'
 import { buildBatch } from '../../../src/protocol/record.ts'
-import { registry } from '../../../src/services/registry/definition.ts'
 import { Actors } from '../actors.ts'
 import type { RegistryStage } from '../stage.ts'
 import { createTopic, readAll } from '../topics.ts'
 import { type Call, emptyHistory, type Send } from './history.ts'
 import { definitionOf, RegistryClient, SCHEMA_TYPES } from './registry-client.ts'
-
-export const SCHEMAS_TOPIC = registry.sharedTopic.name
 
 const CLEANER_MS = 500
 /** The settings that the brokers need. */

@@ -6,10 +6,10 @@
  * off nor stop its uploads.
  */
 
-import { isStateOfBrokers } from '../../../cluster/controller/controller.ts'
 import { FeatureLevel } from '../../../cluster/metadata/feature-level.ts'
 import type { Metadata } from '../../../cluster/metadata/metadata.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
+import { isStateOfBrokers } from '../../../protocol/internal/topic-names.ts'
 import type { SettingsReader } from '../broker-settings.ts'
 import { type TopicOverrides, type TopicReader, topicReader } from '../topic-settings.ts'
 import { findSourceProblem } from './source-settings.ts'

@@ -12,7 +12,7 @@ import {
   type QuorumState,
   recoverQuorum,
 } from '../../../cluster/membership/recover-quorum.ts'
-import { METADATA_TOPIC } from '../../../cluster/metadata/metadata-log.ts'
+import { METADATA_TOPIC } from '../../../protocol/internal/topic-names.ts'
 import { isLiveCopy } from '../../../storage/directory/copied-directory.ts'
 import { lockFolders, requireIdentity } from '../../../storage/directory/data-folder.ts'
 import type { OfflineDirectory } from '../../../storage/directory/offline-directory.ts'

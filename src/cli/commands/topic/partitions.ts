@@ -4,6 +4,7 @@ import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { offsetsAt, readBounds } from '../../../client/offsets.ts'
 import { deleteTopics, growTopics, settle, trimPartitions } from '../../../client/topics.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
+import { SCHEMAS_TOPIC } from '../../../protocol/internal/topic-names.ts'
 import { type DeleteOptions, isConfirmed, mayDeleteNames } from '../../confirm.ts'
 import type { ClusterOptions } from '../../connect/cluster-options.ts'
 import { kafkaText, UsageError } from '../../failure.ts'
@@ -42,7 +43,7 @@ export async function removeTopics(
   const found = topics.map(({ name }) => name)
   if (!(await mayDeleteNames(terminal, options, 'topic', found))) return
   const warning = '_schemas has all schemas of the registry: without it, no consumer can decode their records'
-  if (found.includes('_schemas') && !(await isConfirmed(terminal, options, [warning], 'Delete _schemas?')))
+  if (found.includes(SCHEMAS_TOPIC) && !(await isConfirmed(terminal, options, [warning], 'Delete _schemas?')))
     return
   const removed = await deleteTopics(client, found)
   const done = removed.filter(({ error }) => !error).map(({ topic }) => topic)

@@ -12,6 +12,7 @@ import {
 } from '../../../client/groups.ts'
 import { byTopic, inOrder, keyOf, numbersByTopic } from '../../../client/topic-partition.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
+import { GROUP_TOPIC } from '../../../protocol/internal/topic-names.ts'
 import { Operation } from '../../../security/acl.ts'
 import { onGroup, onTopic } from '../../api/rights.ts'
 import { kafkaString, LISTING, pageOf } from '../listing.ts'
@@ -130,7 +131,7 @@ export async function findGroup({ client, host }: Call, name: string): Promise<D
 /** Returns whether some groups have no coordinator, and so are in nobody's list. */
 async function lacksCoordinators(call: Call): Promise<boolean> {
   const topics = await call.singleton(TopicStats).topics.read()
-  return topics.some(({ name, leaderless }) => name === '__consumer_offsets' && leaderless > 0)
+  return topics.some(({ name, leaderless }) => name === GROUP_TOPIC && leaderless > 0)
 }
 
 /** Adds the present lag to the rows of one page. */

@@ -1,7 +1,7 @@
 /** Names a partition in the input of a route, and finds it. The metadata log counts as one. */
 import * as v from 'valibot'
 import type { PartitionName } from '../../../broker/insight/replicas.ts'
-import { METADATA_TOPIC } from '../../../client/cluster-nodes.ts'
+import { METADATA_TOPIC } from '../../../protocol/internal/topic-names.ts'
 import { refusal } from '../../api/failure.ts'
 import { natural } from '../../api/input.ts'
 import { onCluster, onTopic } from '../../api/rights.ts'

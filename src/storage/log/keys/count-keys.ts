@@ -4,7 +4,6 @@
  *
  * Records without a key and control records do not count. Tombstones do, as long as they are in the log.
  */
-
 import { HyperLogLog } from '../../../base/collections/hyper-log-log.ts'
 import type { DiskTask } from '../../../base/disk.ts'
 import type { InflateLimits } from '../../../protocol/compression.ts'

@@ -7,7 +7,6 @@
  *
  * `docs/formats/keys.md` has the byte table.
  */
-
 import { HyperLogLog } from '../../../base/collections/hyper-log-log.ts'
 import { CorruptionError } from '../../../base/disk.ts'
 import { readInt64, writeInt64 } from '../../int64.ts'

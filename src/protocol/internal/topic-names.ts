@@ -1,0 +1,17 @@
+/** The names of the topics in which Kafka and its schema registry keep their state. Clients know them too. */
+
+/** The metadata log (KIP-595). It is no topic for clients, but its folder and some APIs have this name. */
+export const METADATA_TOPIC = '__cluster_metadata'
+/** Topic whose partitions are the logs of the group coordinators. */
+export const GROUP_TOPIC = '__consumer_offsets'
+/** Topic whose partitions are the logs of the transaction coordinators. */
+export const TRANSACTION_TOPIC = '__transaction_state'
+/** Topic whose partitions are the logs of the share coordinators (KIP-932). */
+export const SHARE_STATE_TOPIC = '__share_group_state'
+/** The log of the schema registry. Confluent's registry can use it too, so it is not marked as internal. */
+export const SCHEMAS_TOPIC = '_schemas'
+
+/** The names of all internal topics begin with two underscores, except that of the schema registry. */
+export function isStateOfBrokers(topic: string): boolean {
+  return topic.startsWith('__') || topic === SCHEMAS_TOPIC
+}
