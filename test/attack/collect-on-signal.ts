@@ -4,8 +4,13 @@
  *
  * The C library keeps freed memory if something above it is still in use. Without `malloc_trim`, the memory
  * that one attack has needed would count as a leak in all attacks that follow.
+ *
+ * If `HEAP_REPORTS` names a folder, the file `heap-PID` in it gets the bytes of the heap without code. V8
+ * optimises more functions for hours, which would look like a leak.
  */
 import { dlopen } from 'node:ffi'
+import { writeFileSync } from 'node:fs'
+import { getHeapSpaceStatistics } from 'node:v8'
 
 /** V8 frees the memory of buffers a little later than the buffers. */
 const FREEING_MS = 100
@@ -16,4 +21,9 @@ const collect = (globalThis as { gc?: (options: object) => void }).gc
 process.on('SIGUSR2', () => {
   collect?.({ type: 'major', flavor: 'last-resort' })
   setTimeout(() => functions.malloc_trim(0n), FREEING_MS)
+  const { HEAP_REPORTS: folder } = process.env
+  if (!folder) return
+  const spaces = getHeapSpaceStatistics().filter(space => !/code|trusted/.test(space.space_name))
+  const bytes = spaces.reduce((sum, space) => sum + space.space_used_size, 0)
+  writeFileSync(`${folder}/heap-${process.pid}`, `${bytes}`)
 })

@@ -1,5 +1,6 @@
 /** Measures what a cluster holds when all data is deleted, and finds what grows from round to round. */
-import { readdir, readlink } from 'node:fs/promises'
+import { readdir, readFile, readlink } from 'node:fs/promises'
+import { join } from 'node:path'
 import { run } from '../../compat-tests/support/process.ts'
 import { collectGarbageOf } from '../attack/collecting.ts'
 import { growthPerMinute } from '../load/trend.ts'
@@ -8,8 +9,8 @@ import { type ClusterNode, metricsOf } from './cluster.ts'
 const MIB = 1 << 20
 const SEGMENT = /\/\d{20}\.\w+$/
 /**
- * The growth that is no leak, in the life of one process. Sizes are in MiB. The heap also has the code that
- * V8 keeps compiling, and the disk has the open segments of internal topics, which fill slowly.
+ * The growth that is no leak, in the life of one process. Sizes are in MiB. Caches in the heap fill
+ * slowly, and the disk has the open segments of internal topics.
  */
 const growthMax = { heap: 6, buffers: 8, resident: 32, descriptors: 12, timers: 8, disk: 16, remote: 1 }
 /** The first third of the samples is the warm-up, and a trend needs three more. */
@@ -19,19 +20,22 @@ type Figure = keyof typeof growthMax
 export const figures = Object.keys(growthMax) as Figure[]
 export type Sample = Readonly<Record<Figure | 'atMs', number>>
 
+export const remoteFolder = (folder: string) => join(folder, 'remote')
+
 /** `disk` is the largest folder of all nodes, because the killed ones may forget to delete files. */
-export async function takeSample(spared: ClusterNode, nodes: readonly ClusterNode[], remote: string) {
+export async function takeSample(spared: ClusterNode, nodes: readonly ClusterNode[], folder: string) {
   await collectGarbageOf(spared.pid)
   const metric = await metricsOf(spared)
   return {
     atMs: performance.now(),
-    heap: metric('nodejs_heap_size_used_bytes') / MIB,
+    heap: Number(await readFile(join(folder, `heap-${spared.pid}`), 'utf8')) / MIB,
     buffers: metric('nodejs_external_memory_bytes') / MIB,
     resident: metric('process_resident_memory_bytes') / MIB,
     descriptors: await countDescriptors(spared),
     timers: metric('loggerhead_timers'),
     disk: Math.max(...(await Promise.all(nodes.map(({ logFolder }) => sizeOf(logFolder))))),
-    remote: await sizeOf(remote),
+    // The store keeps the six newest snapshots of the cluster, whose size depends on their moment.
+    remote: await sizeOf(remoteFolder(folder), '--exclude=clusters'),
   } satisfies Sample
 }
 
@@ -60,6 +64,6 @@ async function countDescriptors({ pid }: ClusterNode): Promise<number> {
 }
 
 /** Returns the MiB that a folder takes. `du` skips the files that a node deletes meanwhile. */
-async function sizeOf(folder: string): Promise<number> {
-  return Number.parseInt((await run('du', ['-sk', folder])).stdout, 10) / 1_024
+async function sizeOf(folder: string, ...options: string[]): Promise<number> {
+  return Number.parseInt((await run('du', ['-sk', ...options, folder])).stdout, 10) / 1_024
 }

@@ -125,7 +125,8 @@ async function createCluster(): Promise<Cluster> {
   const options = { folder, count: nodes, hasDisk, command: values.command }
   if (!values.minutes) return createLoggerhead({ ...options, settings: { ...accessRules, ...settings } })
   const all = { ...settings, ...soakSettings(folder) }
-  return createLoggerhead({ ...options, settings: all, hasBlobs: true, env: collectingEnvironment })
+  const env = { ...collectingEnvironment, HEAP_REPORTS: folder }
+  return createLoggerhead({ ...options, settings: all, hasBlobs: true, env })
 }
 
 async function playRounds(cluster: Cluster): Promise<boolean> {

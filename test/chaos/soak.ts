@@ -7,7 +7,6 @@
  *     the faults that restart all nodes ─► a copy in transactions ─► round ─► delete everything ─► measure
  *                                                                      ▲──────────────────────────────┘
  */
-import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { sleep, until } from '../../compat-tests/support/process.ts'
 import { withinTime } from '../../src/base/clock.ts'
@@ -20,7 +19,7 @@ import { OBJECT_SETTINGS } from '../workloads/blobs/object-clients.ts'
 import { type Cluster, type ClusterNode, host, startAll } from './cluster.ts'
 import { ExactCopy } from './copy/exact-copy.ts'
 import { faults, planFaults } from './faults.ts'
-import { figures, findGrowth, growthOf, type Sample, samplesMin, takeSample } from './growth.ts'
+import { figures, findGrowth, growthOf, remoteFolder, type Sample, samplesMin, takeSample } from './growth.ts'
 import { emptyHistory } from './history.ts'
 import { withClient } from './read-back.ts'
 import { untilReady } from './rollout.ts'
@@ -35,8 +34,6 @@ const calmMs = 8_000
 const recoveryMs = 5 * 60_000
 /** A client may wait for ever for a node that has a defect. */
 const roundMsMax = 20 * 60_000
-
-const remoteFolder = (folder: string) => join(folder, 'remote')
 
 /** Returns settings with which caches are full and garbage is gone within a round, and not within days. */
 export function soakSettings(folder: string): Record<string, string> {
@@ -124,7 +121,7 @@ export class Soak {
       if (spared.pid !== pid) break
       await this.#deleteAll().catch(this.#fail)
       await sleep(calmMs)
-      const sample = await takeSample(spared, this.#cluster.nodes, remoteFolder(folder))
+      const sample = await takeSample(spared, this.#cluster.nodes, folder)
       samples.push(sample)
       console.log(
         `        calm ${spared.name}: ${figures.map(one => `${one} ${sample[one].toFixed(1)}`).join(', ')}`,
