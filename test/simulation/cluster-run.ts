@@ -206,6 +206,9 @@ export class ClusterRun {
     await this.#check()
     for (const workload of this.#workloads) await workload.finish?.()
     if (this.#backups) {
+      // A workload may have skipped time, which ends all leaderships.
+      await this.#pause(ELECTION_MS)
+      await this.#until(LEADERS_MS, () => this.#watch.findLeaderless())
       this.#isEnded = true // a restore breaks the rules that the watchers check
       this.simulation.note('all disks are lost, and the backup is restored')
       return this.#backups.restore()
