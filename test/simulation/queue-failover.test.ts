@@ -247,3 +247,13 @@ test('after a restore, a group finishes the jobs of the backup, and those after 
       { offset: offsets[0]! + 1, lag: 0 },
     ])
   }))
+
+test('a broker that may have missed the topic of the states does not say that a group has no start offset', () =>
+  SimulatedCluster.playOn({ brokers: 4, settings }, async cluster => {
+    await cluster.createTopic(TOPIC, [[1, 2, 3]])
+    await cluster.pause(500)
+    cut(cluster, 4, [1, 2, 3])
+    const { cluster: stale, sharing } = cluster.brokers.get(4)!.context
+    const [offset] = await sharing.offsets.of(GROUP, stale.metadata.findTopic(TOPIC)!, [0])
+    expect(offset!.error).toBeDefined()
+  }))

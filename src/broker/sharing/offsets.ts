@@ -31,8 +31,10 @@ export class ShareOffsets {
   readonly #cluster: Cluster
   readonly #states: StateClient
   readonly #leaders: Leaders
+  readonly #confirmMetadata: () => Promise<void>
 
-  constructor(cluster: Cluster, states: StateClient, leaders: Leaders) {
+  constructor(cluster: Cluster, states: StateClient, leaders: Leaders, confirmMetadata: () => Promise<void>) {
+    this.#confirmMetadata = confirmMetadata
     this.#cluster = cluster
     this.#states = states
     this.#leaders = leaders
@@ -45,12 +47,18 @@ export class ShareOffsets {
     )
     const finished = new Map<ShareOffset, number>()
     let failure: unknown
+    let hasStates: Promise<boolean> | undefined
+    const summarize = async (partition: number) => {
+      hasStates ??= this.#hasStates()
+      const key = { groupId, topicId: topic.topicId, partition }
+      return (await hasStates) ? await this.#states.call('summarize', key, {}) : NO_SUMMARY
+    }
     await forEachConcurrently(CALLS_AT_ONCE, offsets, async offset => {
       try {
         if (!topic.partitions[offset.partitionIndex]) throw new KafkaError('UNKNOWN_TOPIC_OR_PARTITION')
         // Each call to a coordinator that is away takes seconds.
         if (failure) throw failure
-        const summary = await this.#summarize(groupId, topic, offset.partitionIndex).catch(error => {
+        const summary = await summarize(offset.partitionIndex).catch(error => {
           failure = error
           throw error
         })
@@ -71,10 +79,11 @@ export class ShareOffsets {
     return offsets
   }
 
-  /** A question alone must not create the topic of the states. */
-  async #summarize(groupId: string, { topicId }: TopicImage, partition: number) {
-    if (!this.#cluster.metadata.findTopic(SHARE_STATE_TOPIC)) return NO_SUMMARY
-    return await this.#states.call('summarize', { groupId, topicId, partition }, {})
+  /** A question alone must not create the topic of the states. But this broker may not have heard of it yet. */
+  async #hasStates(): Promise<boolean> {
+    const { metadata } = this.#cluster
+    if (!metadata.findTopic(SHARE_STATE_TOPIC)) await this.#confirmMetadata()
+    return metadata.findTopic(SHARE_STATE_TOPIC) !== undefined
   }
 
   async #addLags(

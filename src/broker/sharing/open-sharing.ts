@@ -63,7 +63,7 @@ export function openSharing(parts: SharingParts) {
     groupCalls: withNotices(cluster, states, queues),
     queues,
     sessions: new ShareSessions(settings.value('group.share.max.share.sessions')),
-    offsets: new ShareOffsets(cluster, states, leaders),
+    offsets: new ShareOffsets(cluster, states, leaders, parts.confirmMetadata),
     close(): void {
       queues.close()
       states.close()
