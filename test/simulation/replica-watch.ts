@@ -158,12 +158,15 @@ export class ReplicaWatch {
 
 async function differenceOf(replicas: readonly Replica[], cleanedTo: number): Promise<string | undefined> {
   const [{ log: first }, ...others] = replicas as [Replica, ...Replica[]]
+  const leaderStart = (replicas.find(({ isLeader }) => isLeader)?.log ?? first).startOffset
   for (const { log } of replicas) {
     if (log.damage) return `is damaged: ${log.damage.message}`
     if (log.committedEnd !== log.endOffset) return `ends at ${log.endOffset}, committed ${log.committedEnd}`
     if (log.endOffset !== first.endOffset) return `ends at ${first.endOffset} and at ${log.endOffset}`
-    if (log.startOffset !== first.startOffset)
-      return `begins at ${first.startOffset} and at ${log.startOffset}`
+    // A leader of the store may have trimmed its log just before it failed. The next trim levels that.
+    const mayBeAhead = log.topic.startsWith('__kv') && log.startOffset > leaderStart
+    if (log.startOffset !== leaderStart && !mayBeAhead)
+      return `begins at ${leaderStart} and at ${log.startOffset}`
   }
   if (first.settings.isIndexed) return undefined // each replica collects other segments
   const from = Math.max(cleanedTo, ...replicas.map(({ log }) => Math.max(log.cleanedTo, log.startOffset)))
