@@ -90,6 +90,7 @@ const RECORD_ERRORS: ReadonlySet<string> = new Set<ErrorName>([
 interface Entry {
   readonly records: readonly OutgoingRecord[]
   readonly bytes: number
+  readonly leaderEpoch?: number | undefined
   /** The caller of `submit`. */
   readonly caller?: {
     readonly deadlineMs: number
@@ -155,13 +156,19 @@ export class Producer {
 
   /**
    * Stores records next to each other, all or none. Resolves with the offset of the first one when they are
-   * acknowledged. It never waits for room, so the caller must limit what it submits.
+   * acknowledged. It never waits for room, so the caller must limit what it submits. If the client is
+   * that of a service, the broker stores the records only in `leaderEpoch`.
    */
-  submit(topic: string, partition: number, records: readonly OutgoingRecord[]): Promise<number> {
+  submit(
+    topic: string,
+    partition: number,
+    records: readonly OutgoingRecord[],
+    leaderEpoch?: number,
+  ): Promise<number> {
     const { clock, timeoutMs } = this.#client
     return new Promise((resolve, reject) => {
       const caller = { deadlineMs: clock.mono() + timeoutMs, resolve, reject }
-      this.#enqueue(topic, partition, { records, bytes: sizeOfAll(records), caller })
+      this.#enqueue(topic, partition, { records, bytes: sizeOfAll(records), leaderEpoch, caller })
     })
   }
 
@@ -232,7 +239,7 @@ export class Producer {
     const taken: Entry[] = []
     const nowMs = this.#client.clock.mono()
     for (let next = queue.waiting.peek(); next; next = queue.waiting.peek()) {
-      if (taken.length > 0 && bytes + next.bytes > most) break
+      if (taken.length > 0 && (bytes + next.bytes > most || next.leaderEpoch !== taken[0]!.leaderEpoch)) break
       bytes += next.bytes
       queue.waiting.shift()
       // Otherwise a long queue would wait for a lost partition once for each of its batches.
@@ -289,6 +296,7 @@ export class Producer {
       ...(compressionLevel === undefined ? {} : { compressionLevel }),
       ...(identity && { ...identity, baseSequence: queue.nextSequence }),
       isTransactional: this.#options.transaction !== undefined,
+      leaderEpoch: entries[0]!.leaderEpoch ?? -1,
     })
     queue.nextSequence = (queue.nextSequence + records.length) % 0x8000_0000
     return { queue, records, bytes, isSubmitted: entries[0]!.caller !== undefined }

@@ -26,6 +26,7 @@ import {
   baseSequenceOf,
   codecOf,
   isTransactional,
+  leaderEpochOf,
   producerOf,
   recordCountOf,
 } from '../../protocol/record-batch.ts'
@@ -184,7 +185,13 @@ class Append {
   }
 
   #append(partition: Partition, batch: Buffer): Promise<void> | undefined {
-    const answer = partition.append(batch, this.#context.ref, this.#request.acks)
+    const { ref, session } = this.#context
+    // A service may tie a batch to a leader epoch. Other clients write anything into that field.
+    const epoch =
+      session.listenerName === SERVICE_LISTENER && batch.length >= BATCH_HEADER_BYTES
+        ? leaderEpochOf(batch, 0)
+        : -1
+    const answer = partition.append(batch, ref, this.#request.acks, epoch)
     // The count is read now, because the memory of the batch may be reused before a promise resolves.
     const count = recordCountOf(batch, 0)
     if (isPromise(answer)) return answer.then(this.#appended.bind(this, partition, batch.length, count))

@@ -222,9 +222,15 @@ export class Partition {
    * place. The caller must not change the bytes afterwards.
    *
    * Usually returns the answer itself. Returns a promise if another thread validates this batch or an earlier
-   * one, or if the partition is moving to another directory.
+   * one, or if the partition is moving to another directory. Unless `epoch` is −1, the batch is stored only
+   * in this leader epoch.
    */
-  append(records: Buffer, ref: BufferRef | null, acks = ALL): AppendResponse | Promise<AppendResponse> {
+  append(
+    records: Buffer,
+    ref: BufferRef | null,
+    acks = ALL,
+    epoch = -1,
+  ): AppendResponse | Promise<AppendResponse> {
     const { rules, log } = this
     log.requireUsable()
     this.tier?.requireWritable()
@@ -237,8 +243,9 @@ export class Partition {
       throw new KafkaError('INVALID_RECORD', 'a partition must be sent exactly one record batch')
     }
     const valid = this.#validator.validate(records, rules, log.inflateLimits, now)
-    if (isPromise(valid) || this.#appends.isBusy) return this.#appendInTurn(valid, records, ref, acks)
+    if (isPromise(valid) || this.#appends.isBusy) return this.#appendInTurn(valid, records, ref, acks, epoch)
     try {
+      this.requireEpoch(epoch)
       return this.#appendNow(valid, rules, valid === records ? ref : null, acks)
     } catch (error) {
       return this.#refuse(error)
@@ -265,6 +272,7 @@ export class Partition {
     records: Buffer,
     ref: BufferRef | null,
     acks: number,
+    epoch: number,
   ): Promise<AppendResponse> {
     const { rules } = this
     ref?.retain()
@@ -274,6 +282,7 @@ export class Partition {
       return await this.#appends.run(async () => {
         const batch = isPromise(valid) ? await valid.catch(error => this.#postpone(records, error)) : valid
         this.replica.requireServing() // otherwise the state of the producer may be that of an old leader
+        this.requireEpoch(epoch)
         return this.#appendNow(batch, rules, batch === records ? ref : null, acks)
       })
     } catch (error) {

@@ -98,15 +98,16 @@ export class SharedProducer {
     )
   }
 
-  /** Like `append`, but fails unless this broker leads the partition. No later leader is asked. */
+  /** Like `append`, but fails unless this broker leads the partition in `term`. No later leader is asked. */
   appendAsLeader(
     principal: Principal,
     topic: TopicImage,
     partition: number,
     records: readonly OutgoingRecord[],
+    term: number,
   ) {
     return this.#use(principal, topic, sizeOfAll(records), ({ local }) =>
-      local.submit(topic.name, partition, records),
+      local.submit(topic.name, partition, records, term),
     )
   }
 

@@ -9,8 +9,8 @@
  * of records. So the log is the truth, and the table only its cache.
  *
  * Invariants:
- * - Records go only to the broker that has decided. Its producer could otherwise reach a new leader after
- *   that one's scan.
+ * - Records are stored only in the term in which the broker has decided. A delayed append could otherwise
+ *   follow a retry that another leader has stored.
  * - A new term, or an append with an unknown outcome, demands a new scan.
  * - A key is never forgotten early. A full table refuses new ones.
  * - The digest of records comes from the records. So a Kafka client that forges the header cannot make other
@@ -69,6 +69,11 @@ interface Entry {
   offset: number | Promise<number>
 }
 
+interface Scan {
+  readonly term: number
+  readonly done: Promise<void>
+}
+
 /** Returns the records of one partition with the headers by which a leader recognizes them. */
 export function markRecords(records: readonly OutgoingRecord[], user: string, key: string): OutgoingRecord[] {
   const [first, ...others] = records as [OutgoingRecord]
@@ -106,7 +111,7 @@ export class IdempotencyTable {
   #generations: Map<string, Entry>[] = []
   #timer: Timer | undefined
   /** The latest scan of each partition, unless an append has had an unknown outcome since its start. */
-  readonly #scans = new LRUCache<string, { readonly term: number; readonly done: Promise<void> }>({
+  readonly #scans = new LRUCache<string, Scan>({
     max: SCANS_MAX,
   })
   #repeats = 0
@@ -126,7 +131,8 @@ export class IdempotencyTable {
     const place = `${topic.topicId} ${partition}`
     const key = digestOf(`${place} ${markOf(records[0]!)!.id}`)
     const digest = digestOfRecords(records)
-    for (let awaited: object | undefined; ; ) {
+    let awaited: Scan | undefined
+    for (;;) {
       const known = this.#find(key)
       if (known) return this.#repeat(known, digest)
       this.#requireRoom()
@@ -137,7 +143,7 @@ export class IdempotencyTable {
     }
     const entry: Entry = {
       digest,
-      offset: this.#producer.appendAsLeader(principal, topic, partition, records),
+      offset: this.#producer.appendAsLeader(principal, topic, partition, records, awaited.term),
     }
     const generation = this.#add(key, entry)
     try {
@@ -199,7 +205,7 @@ export class IdempotencyTable {
   }
 
   /** Returns a scan after which the table has all keys of a partition. Throws unless this broker leads it. */
-  #scanOf({ name }: TopicImage, partition: number, place: string) {
+  #scanOf({ name }: TopicImage, partition: number, place: string): Scan {
     const log = this.#host.leaderLog(name, partition)
     const latest = this.#scans.get(place)
     if (latest?.term === log.term) return latest

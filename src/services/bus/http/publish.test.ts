@@ -253,6 +253,36 @@ test('a key counts after a timeout, and after another broker has led in between'
     { brokers: 3 },
   ))
 
+test('a delayed append is not stored after another leader has stored its retry', () =>
+  BusScene.play(
+    async scene => {
+      const { cluster } = scene
+      const { network } = cluster.simulation
+      await scene.console.createTopic('orders')
+      await once(scene, 'a', 'a')
+      const gate = Promise.withResolvers<void>()
+      cluster.brokers.get(1)!.context.interceptor = {
+        serve: call =>
+          call.api.name === 'Produce'
+            ? gate.promise.then(() => call.handle(call.request))
+            : call.handle(call.request),
+      }
+      const delayed = once(scene, 'b', 'b')
+      await cluster.pause(10)
+      for (const other of [2, 3]) network.cut('broker-1', `broker-${other}`)
+      const { json } = await once(scene.on(2), 'b', 'b')
+      network.heal()
+      await cluster.pause(2_000)
+      await electLeaders(cluster.client, ElectionType.PREFERRED, null)
+      await cluster.until(() => cluster.leadersOf('orders', 1)[0] === 1)
+      await cluster.pause(100)
+      gate.resolve()
+      expect((await delayed).json).toEqual(json)
+      expect(await values(scene)).toEqual(['a', 'b'])
+    },
+    { brokers: 3 },
+  ))
+
 test('a large body, a full buffer and a full table are refused with their settings', () =>
   BusScene.play(
     async scene => {
