@@ -79,7 +79,7 @@ export class ShareOffsets {
     return offsets
   }
 
-  /** A question alone must not create the topic of the states. But this broker may not have heard of it yet. */
+  /** A question alone must not create the topic of the states. This broker may not know of it yet. */
   async #hasStates(): Promise<boolean> {
     const { metadata } = this.#cluster
     if (!metadata.findTopic(SHARE_STATE_TOPIC)) await this.#confirmMetadata()
