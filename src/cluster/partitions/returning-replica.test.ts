@@ -7,8 +7,11 @@ import { expect, test } from 'vitest'
 import { bytesFrom } from '../../../test/simulation/replica-watch.ts'
 import { OperatedCluster } from '../../../test/support/operated-cluster.ts'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { replaceFile } from '../../base/disk.ts'
 import { reassignPartitions } from '../../client/admin/reassignments.ts'
 import { buildBatch } from '../../protocol/record.ts'
+import { baseOffsetOf } from '../../protocol/record-batch.ts'
+import { LEADER_EPOCH_FILE, LeaderEpochs } from '../../storage/log/leader-epochs.ts'
 import { isReassigning } from '../metadata/metadata.ts'
 
 const COMPACTING = {
@@ -57,6 +60,31 @@ test.each([
     expect(await hasKey(3)).toBe(false)
   }, COMPACTING),
 )
+
+test('a log is copied although its epochs begin only at the first batch that compaction has left', () =>
+  SimulatedCluster.play(async cluster => {
+    const world = new OperatedCluster(cluster)
+    const logOn = (id: number) => world.node(id).partitions.require('c', 0).log
+    await cluster.createTopic('c', [[3]])
+    await world.whenWhole()
+    for (let round = 0; round < 4; round++) {
+      const batch = buildBatch([{ key: 'key', value: 'value', timestamp: cluster.client.clock.wall() }])
+      await (await world.node(3).partitions.require('c', 0).append(batch, null)).done
+      await cluster.pause(500)
+    }
+    const first = baseOffsetOf(await bytesFrom(logOn(3), 0), 0)
+    expect(first).toBeGreaterThan(0)
+    await cluster.brokers.get(3)!.close()
+    // A repair and a restore rebuild the epochs like this.
+    const epochs = LeaderEpochs.of([{ epoch: 0, startOffset: first }])
+    await replaceFile(world.host(3).disk, `/data/c-0/${LEADER_EPOCH_FILE}`, epochs.format())
+    world.kill(3)
+    await world.start(3)
+    await move(world, 'c', [3, 1])
+    await whenMoved(world, 'c')
+    expect(logOn(1).endOffset).toBe(4)
+    expect(logOn(1).epochs.epochAt(0)).toBe(0)
+  }, COMPACTING))
 
 test('a replica that returns to another log directory leaves no log in the first one', () =>
   OperatedCluster.play(async world => {

@@ -242,3 +242,10 @@ test('a closed log accepts no appends', async () => {
   await one.directory.removeLog(one.log.identity)
   expect(() => one.log.append(buildBatch([{ key: 'a' }]), 0)).toThrow(/closed/)
 })
+
+test('a follower copies a batch from Kafka that has no leader epoch', async () => {
+  const one = await openOneLog({}, { cacheBytes: 0 })
+  one.log.appendCopy(buildBatch([{ value: 'old', timestamp: 1 }], { leaderEpoch: -1 }), null)
+  await put(one, 1)
+  expect(spans(await read(one, 0))).toEqual(['0-0', '1-1'])
+})

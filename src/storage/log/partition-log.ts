@@ -332,7 +332,8 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
     const flight = this.#writer.add(segment, batch, baseOffset, endOffset, epoch, ref)
     segment.note(batch, 0, position, this.#settings.indexIntervalBytes)
     if (this.#environment.full) this.spareBytes -= batch.length
-    this.epochs.assign(epoch, baseOffset)
+    // The oldest batches of a log from Kafka may have no epoch.
+    if (epoch >= 0) this.epochs.assign(epoch, baseOffset)
     this.producers.append(batch, 0)
     this.#endOffset = endOffset
     return { baseOffset, flight }

@@ -203,6 +203,7 @@ class Recovery {
     await this.#openAborted(from)
     await this.#scan(from)
     await this.#guardGaps()
+    await this.#coverFirstGap()
     if (this.#startOffset > this.#endOffset) await this.#beginAtStart()
     this.#startOffset = Math.max(this.#startOffset, this.#segments[0]?.baseOffset ?? 0)
     this.#restoreTerm()
@@ -313,6 +314,19 @@ class Recovery {
   async #readEpochs(): Promise<void> {
     this.#epochs = await readEpochs(this.#environment, this.#durable)
     this.#epochs.truncateFromEnd(this.#input.checkpoint.endOffset)
+  }
+
+  /**
+   * Epochs that were rebuilt from the batches begin only at the first one that compaction has left. A
+   * follower needs an epoch for the offsets before it too.
+   */
+  async #coverFirstGap(): Promise<void> {
+    const [segment, first] = [this.#segments[0], this.#epochs.entries[0]]
+    if (!segment || !first || first.startOffset <= segment.baseOffset || !(await segment.mayHaveGaps()))
+      return
+    this.#epochs = LeaderEpochs.of(
+      this.#epochs.entries.with(0, { ...first, startOffset: segment.baseOffset }),
+    )
   }
 
   get #durable(): DurableLog {
