@@ -220,7 +220,7 @@ export class RunningStore implements KvNode {
     const signal = AbortSignal.any([this.#closing.signal, this.#replaced.signal])
     const engine = await this.#openEngine(partition)
     const log = internalTopics.logOf(partition, {
-      serve: async question => (await this.#open()).store.answer(question),
+      serve: async question => (await this.#open()).store.answer(question).catch(askNextLeader),
       jump: async () => (await this.#open()).store.region.skipLostRevisions(),
     })
     try {
@@ -371,4 +371,9 @@ function replicaOf(store: KvStore, partition: Partition, options: KeyValueStoreO
 /** Returns the folder of the engine. */
 function folderOf({ log }: Partition): string {
   return `${log.root}/${KV_ENGINE_FOLDER}`
+}
+
+/** A store that has closed may still lead for a moment. Its caller then tries again. */
+function askNextLeader(error: unknown): never {
+  throw error instanceof KvError && error.error === 'STOPPED' ? new KafkaError('NOT_COORDINATOR') : error
 }

@@ -114,3 +114,23 @@ test('leases that end together are ended in small batches', async () => {
   await clock.advance(3_000)
   expect([new Set(ended).size, Math.max(...batches), leases.count]).toEqual([1_050, 100, 0])
 })
+
+test('a renewal waits for the decision about its lease, also after an ending that was applied late', async () => {
+  const clock = new ManualClock()
+  const leases = new Leases({
+    clock,
+    leadingTerm: () => 1,
+    revoke: async (ids, _, onCommitted) => {
+      if (!ids.includes(1n)) return new Promise(() => {})
+      onCommitted()
+      clock.after(100, () => leases.remove(1n))
+    },
+  })
+  leases.add(1n, 2)
+  leases.add(2n, 4)
+  for (let round = 0; round < 60; round++) await clock.advance(100)
+  let isAnswered = false
+  void leases.renew(2n).then(() => (isAnswered = true))
+  await clock.settle()
+  expect([leases.isEnding(2n), isAnswered]).toEqual([true, false])
+})

@@ -168,6 +168,8 @@ export class Leases {
     const term = this.#findTerm()
     const now = clock.mono()
     const leases = this.#ending?.leases.filter(one => this.#leases.get(one.id) === one) ?? []
+    // The last ending may have been applied late. Its decision says nothing about other leases.
+    if (leases.length === 0) this.#giveUpEnding()
     let seen = 0
     for (const lease of leases.length > 0 ? [] : round) {
       if (++seen > SEEN_TOGETHER || leases.length === ENDED_TOGETHER) break

@@ -4,6 +4,7 @@ import { MemoryRegionLog } from '../../../test/support/memory-region-log.ts'
 import { allOf, MemoryStore } from '../../../test/support/memory-store.ts'
 import { silentLogger } from '../../base/logger.ts'
 import { SeededRandom } from '../../base/random.ts'
+import { encodeMessage, id64 } from '../../protocol/protobuf/protobuf-message.ts'
 import { openMemoryEngine } from '../../storage/engine/memory-engine.ts'
 import { encodeCommand, type NewCommand } from '../machine/command.ts'
 import { Region } from './region.ts'
@@ -50,6 +51,14 @@ test('a broker serves others while it applies a long log', async () => {
   expect(region.machine.appliedEnd).toBe(1_000)
   expect(turns).toBeGreaterThanOrEqual(9)
   await region.close()
+})
+
+test('a leader that has closed does not say that a lease has ended', async () => {
+  const { store, region } = await MemoryStore.open()
+  await store.propose({ grant: { lease: 1n, ttl: 5 } })
+  const question = encodeMessage({ lease: id64(1) }, { lease: 1n })
+  await region.close()
+  await expect(region.answer(question)).rejects.toThrow('server stopped')
 })
 
 describe('while the machine is busy with a long command', () => {
