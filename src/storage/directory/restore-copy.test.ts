@@ -10,7 +10,7 @@ import {
   ROOT,
   readAll,
 } from '../../../test/support/one-log.ts'
-import { readWhole } from '../../base/disk.ts'
+import { readWhole, replaceFile } from '../../base/disk.ts'
 import { MemoryDisk } from '../../base/memory-disk.ts'
 import { segmentName } from '../log/segment-names.ts'
 import { checkDirectory } from './check.ts'
@@ -184,4 +184,19 @@ test('a restoration that a crash has interrupted can be repeated, and loses noth
     expect(linesOf(await readAll(log)), `after ${changes} changes`).toHaveLength(5)
     expect(log.endOffset).toBe(6)
   }
+})
+
+test('the copy of a replica opens if garbage collection has removed the last batch of a segment', async () => {
+  const one = await openOriginal()
+  const copy = await copyOf(one)
+  await copy.removeDirectory(`${ROOT}/journal`)
+  await cutFile(copy, FIRST, (await readWhole(copy, FIRST)).length / 2)
+  await replaceFile(copy, `${FOLDER}/${segmentName(0, '.guard')}`, Buffer.alloc(0))
+  const checkpoint = (await readCheckpoint(copy, ROOT))!
+  for (const replica of checkpoint.replicas)
+    replica.voters = { ...replica.voters, members: ['1.0', '2.0', '3.0'] }
+  await writeCheckpoint(copy, ROOT, checkpoint)
+  await repairCopy({ disk: copy, clock: one.clock, root: ROOT, isSurelyCopy: true })
+  const { log } = await openOneLog({}, { disk: copy })
+  expect([log.damage, log.endOffset]).toEqual([undefined, 6])
 })

@@ -498,7 +498,7 @@ class Recovery {
    */
   #mayHaveGapAt(offset: number): boolean {
     const { isCatalogued, checkpoint } = this.#input
-    return !isCatalogued || offset < (checkpoint.cleanedTo ?? 0)
+    return !isCatalogued || offset <= (checkpoint.cleanedTo ?? 0)
   }
 
   /**
