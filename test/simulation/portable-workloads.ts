@@ -47,7 +47,7 @@ export function workersOn(scene: Scene): Workload {
     atBackup() {
       const [deliveries, starts] = [[...history.deliveries], [...history.starts]]
       return async () => {
-        await workers.readLogs()
+        await workers.readLogs({ hasLetters: false }) // their topic may be younger than the backup
         const lost = deliveries.find(({ value }) => !history.jobs.some(job => job.value === value))
         if (lost) scene.fail(`the backup lacks ${lost.value}`)
         const client = await scene.connect('restored share group')

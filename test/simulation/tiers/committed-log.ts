@@ -79,10 +79,11 @@ export class CommittedLog {
   }
 
   /** Returns the highest start that these limits allow at a time. −1 is no limit. */
-  expiredBelow(retentionMs: number, retentionBytes: number, wallMs: number): number {
+  expiredBelow(retentionMs: number, retentionBytes: number, wallMs: number, start = 0): number {
     let bytes = this.batches.reduce((sum, batch) => sum + batch.bytes, 0)
     for (const batch of this.batches) {
       bytes -= batch.bytes
+      if (batch.endOffset <= start) continue // a deleted batch keeps no later one
       const isOld = retentionMs >= 0 && wallMs - batch.timestamp > retentionMs
       if (!isOld && !(retentionBytes >= 0 && bytes >= retentionBytes)) return batch.baseOffset
     }

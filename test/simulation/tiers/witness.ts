@@ -137,7 +137,12 @@ export class Witness {
   #allowExpired(seen: Witnessed): void {
     const now = this.clock.wall()
     for (const { ms, bytes } of seen.limits.values()) {
-      const expired = seen.log.expiredBelow(ms, bytes < 0 ? bytes : bytes - UNCOMMITTED_BYTES, now)
+      const expired = seen.log.expiredBelow(
+        ms,
+        bytes < 0 ? bytes : bytes - UNCOMMITTED_BYTES,
+        now,
+        seen.allowedStart,
+      )
       seen.allowedStart = Math.max(seen.allowedStart, expired)
     }
   }

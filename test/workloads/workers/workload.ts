@@ -109,12 +109,12 @@ export class WorkerWorkload implements Crew {
   }
 
   /** Reads the jobs and the dead letters from the cluster. The history is then complete. */
-  async readLogs(): Promise<void> {
+  async readLogs({ hasLetters = true } = {}): Promise<void> {
     const { history } = this
     const client = await this.stage.connect('reader of jobs')
     try {
       const jobs = await readAll(client, this.topic, PARTITIONS)
-      const letters = await readAll(client, this.letterTopic, PARTITIONS)
+      const letters = hasLetters ? await readAll(client, this.letterTopic, PARTITIONS) : []
       history.jobs = jobs.map(({ partition, offset, value }) => ({ partition, offset, value: String(value) }))
       history.letters = letters.map(({ value, headers }) => {
         const fact = (name: string) =>
