@@ -7,7 +7,10 @@
  */
 import { Semaphore } from '../../base/semaphore.ts'
 import { type Command, decodeCommand } from '../machine/command.ts'
+import type { Leases } from './leases.ts'
 import type { RegionLog } from './region-log.ts'
+
+type TimeOfLease = ReturnType<Leases['timeOf']>
 
 export interface LeaseCommandsOptions {
   readonly log: RegionLog
@@ -40,9 +43,14 @@ export class LeaseCommands {
     return this.#replacedEnd
   }
 
-  /** Returns the last command about a lease among those that were read, and are not applied. */
-  find(lease: bigint): { readonly ttl: number | undefined } | undefined {
-    return this.#found.get(lease)
+  /**
+   * Returns the time of a lease after the commands that were read, or undefined if there is no such lease
+   * then. `applied` is its time without them.
+   */
+  timeOf(lease: bigint, applied: TimeOfLease): TimeOfLease {
+    if (!this.#found.has(lease)) return applied
+    const { ttl } = this.#found.get(lease)!
+    return ttl === undefined ? undefined : (applied ?? { left: ttl, granted: ttl })
   }
 
   noteApplied({ grant, revoke }: Command, offset: number): void {

@@ -317,19 +317,14 @@ export class Region {
   async answer(question: Buffer): Promise<Buffer> {
     const { lease, isRenewal } = decodeMessage(LeaseQuestion, question)
     await this.#whenApplied(await this.#leaseCommands.read())
+    const reading = this.#readingLeases
+    await reading
+    if (isRenewal) await this.leases.renew(lease)
     // A close and a restore empty the list of leases. That must not look like the end of this one.
-    let reading: Promise<void> | undefined
-    do {
-      reading = this.#readingLeases
-      await reading
-      if (isRenewal) await this.leases.renew(lease)
-    } while (reading !== this.#readingLeases)
     if (this.#isClosed) throw new KvError('STOPPED')
+    if (reading !== this.#readingLeases) return this.answer(question)
     const known = isRenewal && this.leases.isEnding(lease) ? undefined : this.leases.timeOf(lease)
-    const pending = this.#leaseCommands.find(lease)
-    if (!pending) return encodeMessage(LeaseTime, known ?? { left: -1 })
-    const { ttl } = pending
-    return encodeMessage(LeaseTime, ttl === undefined ? { left: -1 } : (known ?? { left: ttl, granted: ttl }))
+    return encodeMessage(LeaseTime, this.#leaseCommands.timeOf(lease, known) ?? { left: -1 })
   }
 
   /** Resolves when a read may begin. */
