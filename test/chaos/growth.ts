@@ -9,9 +9,9 @@ import { type ClusterNode, metricsOf } from './cluster.ts'
 const MIB = 1 << 20
 const SEGMENT = /\/\d{20}\.\w+$/
 /**
- * The growth that is no leak, in the life of one process. Sizes are in MiB. The heap takes about 5 MiB more in
- * a stretch, for caches with limits and for V8's own tables. The disk has the open segments of internal
- * topics. Resident memory also has the code of all threads, and differs by up to 30 MiB between two rounds.
+ * The growth that is no leak, in the life of one process. Sizes are in MiB. The heap takes about 5 MiB more
+ * in a stretch, for caches with limits and for V8's own tables. The disk has the open segments of internal
+ * topics. Resident memory also has the code of all threads, and varies by 30 MiB.
  */
 const growthMax = { heap: 8, buffers: 8, resident: 64, descriptors: 12, timers: 8, disk: 16, remote: 1 }
 /** The first third of the samples is the warm-up, and a trend needs three more. */

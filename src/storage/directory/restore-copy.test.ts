@@ -193,9 +193,9 @@ test('the copy of a replica opens if garbage collection has removed the last bat
   await cutFile(copy, FIRST, (await readWhole(copy, FIRST)).length / 2)
   await replaceFile(copy, `${FOLDER}/${segmentName(0, '.guard')}`, Buffer.alloc(0))
   const checkpoint = (await readCheckpoint(copy, ROOT))!
-  for (const replica of checkpoint.replicas)
-    replica.voters = { ...replica.voters, members: ['1.0', '2.0', '3.0'] }
-  await writeCheckpoint(copy, ROOT, checkpoint)
+  const members = ['1.0', '2.0', '3.0']
+  const replicas = checkpoint.replicas.map(one => ({ ...one, voters: { ...one.voters, members } }))
+  await writeCheckpoint(copy, ROOT, { ...checkpoint, replicas })
   await repairCopy({ disk: copy, clock: one.clock, root: ROOT, isSurelyCopy: true })
   const { log } = await openOneLog({}, { disk: copy })
   expect([log.damage, log.endOffset]).toEqual([undefined, 6])
