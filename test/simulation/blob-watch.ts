@@ -1,4 +1,5 @@
 /** Looks into the replicas of one blob log in a simulated cluster, and takes their indexes away. */
+import { READER_IDLE_MS } from '../../src/broker/blobs/hosted-replica.ts'
 import { BLOBS_ENGINE_FOLDER } from '../../src/storage/directory/engine-folder.ts'
 import { blobPartitionOf, recordsOf } from '../support/blob-replicas.ts'
 import { type ClusterNode, type ClusterNodes, DIRECTORIES } from './cluster-nodes.ts'
@@ -40,7 +41,11 @@ export class BlobWatch {
   /** Checks that the records of a class go, that their space returns, and that they stay away. */
   async requireEmpty(letters: string): Promise<void> {
     await this.requireNone(letters)
-    await this.#scene.until(COLLECT_MS, () => this.#findLargeLog())
+    // If a fault has kept a broker from closing its view on another one, that view holds the space.
+    const { clock, simulation } = this.#scene
+    const skip = clock.after(COLLECT_MS, () => simulation.schedule.skip(READER_IDLE_MS), 'idle readers')
+    await this.#scene.until(2 * COLLECT_MS + READER_IDLE_MS, () => this.#findLargeLog())
+    skip.cancel()
     this.loseIndex()
     await this.requireNone(letters)
   }

@@ -12,7 +12,7 @@ import { KafkaError } from '../../protocol/errors.ts'
 import type { StateMachine } from '../internal-topics/internal-topic.ts'
 
 /** The view of another broker ends after this time without a query, because that broker may have died. */
-const READER_IDLE_MS = 600_000
+export const READER_IDLE_MS = 600_000
 /** While its index lacks more records than this, a follower leaves queries to the leader. */
 const LAG_RECORDS_MAX = 10_000
 
