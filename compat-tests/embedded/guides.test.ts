@@ -2,11 +2,16 @@
 import { expect, test } from 'vitest'
 import { guides, missingLines, needsNodeClient } from '../../test/support/guides.ts'
 import { brokerNode } from '../support/broker.ts'
+import { installConfluentBinding } from '../support/confluent-binding.ts'
 import { run } from '../support/process.ts'
+import { suitesFolder } from '../support/recordings.ts'
 
-test.each(guides.filter(needsNodeClient))(
+const confluentMissing = await installConfluentBinding(suitesFolder)
+
+test.for(guides.filter(needsNodeClient))(
   'the first program of $name prints what the guide says',
-  async guide => {
+  async (guide, { skip }) => {
+    if (confluentMissing && guide.program.includes('@confluentinc')) skip(confluentMissing)
     expect(guide.printed).not.toEqual([])
     const args = ['--import', './built-package.mjs', '--input-type=module']
     const { code, stdout, stderr } = await run(brokerNode(), args, {
