@@ -3,7 +3,6 @@
  * the table of settings, and the API reference from the docstrings. `npm run docs` writes these pages and the
  * dashboards for Grafana, and a test checks that they are up to date.
  */
-
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { handlers } from '../src/broker/handlers/index.ts'

@@ -3,7 +3,6 @@
  *
  * Modules are imported one after another: jest cannot link two at the same time if both need a third one.
  */
-
 import type { IssuedCertificate } from './base/certificates/certificate.ts'
 import type { Logger, LogLevel } from './base/logger.ts'
 import type { World } from './base/world.ts'

@@ -13,7 +13,6 @@
  *
  * @module-tag system
  */
-
 import { execFileSync } from 'node:child_process'
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'

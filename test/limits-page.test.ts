@@ -1,7 +1,6 @@
 /**
  * Compares docs/reference/limits.md, which is written by hand, with the settings, the metrics and the tests.
  */
-
 import { readdirSync, readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { LIMITS } from '../src/broker/requests/limit-hits.ts'

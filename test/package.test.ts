@@ -3,7 +3,6 @@
  *
  * @module-tag system
  */
-
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import {

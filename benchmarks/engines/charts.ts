@@ -1,5 +1,4 @@
 /** Draws the charts of docs/reference/engines.md. */
-
 import { type Bar, drawBars } from '../bars.ts'
 import { figure } from '../figure-text.ts'
 import { median } from '../finding.ts'

@@ -2,7 +2,6 @@
  * Sends requests of every API with an unusual value in one field, and compares the error codes of both
  * brokers.
  */
-
 import { handlers } from '../../src/broker/handlers/index.ts'
 import type { Handler } from '../../src/broker/requests/handler.ts'
 import { shareRequests } from '../security/share-requests.ts'

@@ -15,7 +15,6 @@
  *
  * This file is long because it connects all parts of the broker.
  */
-
 import { BufferPool } from '../base/buffer-pool.ts'
 import { nextTurn, TurnBudget } from '../base/clock.ts'
 import type { Logger } from '../base/logger.ts'

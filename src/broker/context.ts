@@ -2,7 +2,6 @@
  * Defines what request handlers see: the parts of the broker, the client's connection, and the request
  * itself.
  */
-
 import type { BufferRef } from '../base/buffer-pool.ts'
 import type { Clock, TurnBudget } from '../base/clock.ts'
 import type { Logger } from '../base/logger.ts'

@@ -1,5 +1,4 @@
 /** Lets a service read the end of a partition that this broker leads, to rebuild what it keeps about it. */
-
 import { IsolationLevel, type Partition } from '../cluster/partitions/partition.ts'
 import { findOffsetAtTimestamp } from '../storage/log/timestamp-search.ts'
 import { readBatches } from './sharing/log-batches.ts'

@@ -1,5 +1,4 @@
 /** Creates topics for clients, and checks the settings that clients request for them. */
-
 import type { Cluster } from '../cluster/cluster.ts'
 import type { Charge, NewTopic } from '../cluster/controller/controller.ts'
 import { ConfigResource, type TopicImage } from '../cluster/metadata/metadata.ts'

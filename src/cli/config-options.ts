@@ -1,5 +1,4 @@
 /** The command-line options for a broker's settings, and the `Config` that results from them. */
-
 import type { Command } from 'commander'
 import { readWhole } from '../base/disk.ts'
 import { formatAddress } from '../base/network.ts'

@@ -1,5 +1,4 @@
 /** Finds the groups named on a command line. The error for an unknown group suggests similar names. */
-
 import { suggestion } from '../base/did-you-mean.ts'
 import { type DescribedGroup, describeGroup, listGroups } from '../client/groups.ts'
 import type { KafkaClient } from '../client/kafka-client.ts'

@@ -3,7 +3,6 @@
  * authority in the data folder. The log says how clients trust it. If `loggerhead.certificates.source` names
  * another source, the option only turns TLS on.
  */
-
 import type { Clock } from '../base/clock.ts'
 import type { Logger } from '../base/logger.ts'
 import { type Address, formatAddress } from '../base/network.ts'

@@ -1,5 +1,4 @@
 /** The log of `loggerhead start`: where its lines go, and the messages that begin and announce a start. */
-
 import type { LogFields, Logger } from '../base/logger.ts'
 import { type Address, formatAddress } from '../base/network.ts'
 import type { LocalCertificates } from '../base/node/local-authority.ts'

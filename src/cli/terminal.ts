@@ -5,7 +5,6 @@
  *
  * Only results go to standard output. Notes, progress and errors go to standard error.
  */
-
 import { standardInputBytes } from '../base/node/terminal/standard-streams.ts'
 import { interruptListener } from './lifecycle/interrupts.ts'
 import { ownCommand } from './own-command.ts'

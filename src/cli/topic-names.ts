@@ -1,5 +1,4 @@
 /** Finds the topics and partitions named on a command line, by name or by regular expression. */
-
 import type { Command } from 'commander'
 import { suggestion } from '../base/did-you-mean.ts'
 import { type PartitionView, partitionsOf, type TopicView } from '../client/cluster-view.ts'

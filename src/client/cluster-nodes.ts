@@ -5,7 +5,6 @@
  * Metadata responses name only the brokers that work. DescribeCluster names the others too, since Kafka 4.0.
  * In older clusters they are known only from the replicas that they have.
  */
-
 import { KafkaError } from '../protocol/errors.ts'
 import { METADATA_TOPIC } from '../protocol/internal/topic-names.ts'
 import { DescribeCluster } from '../protocol/messages/describe-cluster.ts'

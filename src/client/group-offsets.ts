@@ -1,7 +1,6 @@
 /**
  * Reads, commits and deletes the offsets of a group, either as one of its members or from outside the group.
  */
-
 import { ErrorCode, KafkaError } from '../protocol/errors.ts'
 import { OffsetCommit } from '../protocol/messages/offset-commit.ts'
 import { OffsetDelete } from '../protocol/messages/offset-delete.ts'

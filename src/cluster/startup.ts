@@ -8,7 +8,6 @@
  *
  * Invariant: until `onFollowing`, a replayed record changes only the metadata, and no partition.
  */
-
 import { METADATA_TOPIC } from '../protocol/internal/topic-names.ts'
 import { DataFolderError, requireSingle } from '../storage/directory/data-folder.ts'
 import type { LogDirectory } from '../storage/directory/log-directory.ts'

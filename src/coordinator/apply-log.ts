@@ -1,5 +1,4 @@
 /** Brings the stored state of a coordinator up to date with its log. */
-
 import type { LoggedEntry } from '../protocol/logged-entry.ts'
 import type { PartitionState } from '../storage/state/partition-state.ts'
 import type { CoordinatorLog } from './coordinator-log.ts'

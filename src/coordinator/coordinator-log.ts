@@ -6,7 +6,6 @@
  * can commit offsets as part of its transaction. The records of such a transaction are in the log from the
  * start, but they count only after an entry that ends the transaction.
  */
-
 import type { KafkaError } from '../protocol/errors.ts'
 import type { LoggedEntry, NewRecord } from '../protocol/logged-entry.ts'
 import type { Producer } from '../protocol/record-batch.ts'

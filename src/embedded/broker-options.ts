@@ -1,5 +1,4 @@
 /** The options of `createBroker`, and the settings of the broker that result from them. */
-
 import { isObject, refuse } from '../base/arguments.ts'
 import type { IssuedCertificate } from '../base/certificates/certificate.ts'
 import { suggestion } from '../base/did-you-mean.ts'

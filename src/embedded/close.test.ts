@@ -1,5 +1,4 @@
 /** @module-tag system */
-
 import { spawn } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'

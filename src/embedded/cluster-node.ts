@@ -2,7 +2,6 @@
  * One broker of an embedded cluster. It can be killed or stopped, and started again with its data and on the
  * same port.
  */
-
 import { UnsyncedDisk } from '../base/disks/unsynced-disk.ts'
 import type { Logger } from '../base/logger.ts'
 import type { MemoryNetwork } from '../base/memory/memory-network.ts'

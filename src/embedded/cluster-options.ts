@@ -1,5 +1,4 @@
 /** The options of `createCluster`, and the settings of each broker that result from them. */
-
 import type { IssuedCertificate } from '../base/certificates/certificate.ts'
 import { type Config, loadConfig } from '../broker/settings/load.ts'
 import { NO_CHALLENGE_PORT } from '../broker/settings/security/certificate-settings.ts'

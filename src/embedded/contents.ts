@@ -2,7 +2,6 @@
  * Reads and changes the topics, records and groups of an embedded broker or cluster, without a client. Faults
  * that the program has injected do not affect these operations.
  */
-
 import type { NewRecord } from '../protocol/new-record.ts'
 import type { SubscriptionOptions, SubscriptionStatus } from '../services/bus-access.ts'
 import { expireLocks, expireMember, findGroup, type GroupView, viewGroups } from './groups.ts'

@@ -1,5 +1,4 @@
 /** Reads the groups of the brokers in this process, removes their members, and ends their locks. */
-
 import type { BrokerContext } from '../broker/context.ts'
 import { requireSuccess } from '../client/error-response.ts'
 import { keyOf, type TopicPartition } from '../client/topic-partition.ts'

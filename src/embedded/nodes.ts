@@ -4,7 +4,6 @@
  * Programs may ask any broker of a cluster. This file finds the broker that can answer: the controller, or
  * the leader of a partition. If that one changes or dies in the meantime, the operation is tried again.
  */
-
 import { type Clock, pause } from '../base/clock.ts'
 import type { Random } from '../base/random.ts'
 import type { BrokerContext } from '../broker/context.ts'

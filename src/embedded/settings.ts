@@ -3,7 +3,6 @@
  * tables with which the broker reads its settings. Every value may also be given as text, as it would be in
  * `server.properties`.
  */
-
 import type { kafkaSettings } from '../broker/settings/broker-settings.ts'
 import type { plannedSettings, unneededSettings } from '../broker/settings/ignored-settings.ts'
 import type { loggerheadSettings } from '../broker/settings/loggerhead-settings.ts'

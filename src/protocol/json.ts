@@ -6,7 +6,6 @@
  * - Bytes and records are converted to base64. A uuid has the form in which Kafka prints it.
  * - An int64 is a number. A float that JSON cannot represent is a string, such as "NaN".
  */
-
 import { type AnyField, type AnyMessage, type Fields, hasVersion, MAX_INT64, mayBeMax } from './schema.ts'
 import { isUuid } from './uuid.ts'
 import { EncodeError } from './writer.ts'

@@ -5,7 +5,6 @@
  * batch has its own buffer, which has exactly the size of the batch. record-cursor.ts describes the format of
  * a record.
  */
-
 import type { InflateLimits } from './compression.ts'
 import {
   Compression,

@@ -5,7 +5,6 @@
  * - A repeated refusal takes no more room.
  * - Each user has room of its own, so a user who is refused very often displaces no refusal of another one.
  */
-
 import type { Clock } from '../base/clock.ts'
 import { setNewest } from '../base/collections/bounded-map.ts'
 import { clipped } from '../protocol/errors.ts'

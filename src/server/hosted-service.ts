@@ -4,7 +4,6 @@
  * Invariant: no error of a service stops the broker. If the service cannot be opened, its clients get status
  * 503 and health names it, until the broker starts again.
  */
-
 import { assert } from '../base/assert.ts'
 import { isError } from '../base/built-ins.ts'
 import { HttpError, type HttpRequest, type HttpResponse } from '../base/http.ts'

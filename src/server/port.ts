@@ -6,7 +6,6 @@
  * A port is either open on all its endpoints or on none. If a default port is in use, for example by another
  * broker, the broker starts without it. A port that the user has chosen must be free.
  */
-
 import { hasCode } from '../base/disk.ts'
 import { HTTP1_CONNECTIONS_MAX, type HttpHandler, type HttpServer, type ServeOptions } from '../base/http.ts'
 import { listenOnAll } from '../base/listen-on-all.ts'

@@ -6,7 +6,6 @@
  * ports of the services open at the same time, so that the broker knows them before it registers itself.
  * Their clients wait until the broker has started.
  */
-
 import { HttpError, type HttpHandler, type HttpRequest, type HttpResponse, pathOf } from '../base/http.ts'
 import { NO_BODY } from '../base/http-exchange.ts'
 import type { Address } from '../base/network.ts'

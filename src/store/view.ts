@@ -1,5 +1,4 @@
 /** Reads the entries of a store or of a snapshot, and translates them. */
-
 import { requireOptions, requireWhole } from '../base/arguments.ts'
 import { isPromise } from '../base/built-ins.ts'
 import { isSystemError } from '../base/disk.ts'

@@ -5,7 +5,6 @@
  *
  * Each writer has its own keys, and writes one batch after another.
  */
-
 import { NodeClock } from '../../src/base/node/node-clock.ts'
 import { NodeDisk } from '../../src/base/node/node-disk.ts'
 import { SeededRandom } from '../../src/base/random.ts'

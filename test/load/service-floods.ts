@@ -1,5 +1,4 @@
 /** The requests with which clients flood each service: small and large ones, reads and writes. */
-
 import { type ClusterNode, host } from '../chaos/cluster.ts'
 import { consolePaths } from '../chaos/onlooker.ts'
 import { NbdClient } from '../support/nbd-client.ts'

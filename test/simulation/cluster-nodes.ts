@@ -5,7 +5,6 @@
  * A supervisor starts a broker again after its process has ended. A broker that ends by itself is an error,
  * unless its disk was full, or its metadata can no longer be brought up to date.
  */
-
 import { type Clock, pause } from '../../src/base/clock.ts'
 import type { LogFields, Logger } from '../../src/base/logger.ts'
 import type { Random } from '../../src/base/random.ts'

@@ -4,7 +4,6 @@
  * While the cluster runs, no two replicas may lead in the same term, and no term and no commit may go back in
  * a running broker. In the end, all replicas must be equal.
  */
-
 import type { Partition } from '../../src/cluster/partitions/partition.ts'
 import type { Replica } from '../../src/cluster/replica/replica.ts'
 import { nodeOf } from '../../src/cluster/replica/replica-id.ts'

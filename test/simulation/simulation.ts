@@ -5,7 +5,6 @@
  * The seed determines everything that happens. Each purpose has its own random numbers, so a change in one
  * place does not affect the others.
  */
-
 import type { HostProcess, ProcessUsage } from '../../src/base/host-process.ts'
 import { MemoryNetwork } from '../../src/base/memory/memory-network.ts'
 import { MemoryDisk, type PowerCut } from '../../src/base/memory-disk.ts'

@@ -7,7 +7,6 @@
  *
  * Others compete for a counter. Each change must find the number that the one before it has written.
  */
-
 import { pause } from '../../src/base/clock.ts'
 import type { Random } from '../../src/base/random.ts'
 import type { KvError } from '../../src/kv/errors.ts'

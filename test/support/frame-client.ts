@@ -1,5 +1,4 @@
 /** A client of the gRPC server that sends frames as they are, also wrong ones. */
-
 import { frameMessage } from '../../src/base/grpc/grpc-messages.ts'
 import type { GrpcServer } from '../../src/base/grpc/grpc-server.ts'
 import { HeaderEncoder, type HeaderList } from '../../src/base/grpc/header-encoder.ts'

@@ -1,5 +1,4 @@
 /** Opens a log directory that contains a single log. The test controls the disk and the clock. */
-
 import { BufferPool } from '../../src/base/buffer-pool.ts'
 import { replaceFile } from '../../src/base/disk.ts'
 import { type LogFields, type Logger, silentLogger } from '../../src/base/logger.ts'

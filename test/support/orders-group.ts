@@ -1,5 +1,4 @@
 /** Plays a consumer of the topic `orders`, request by request. */
-
 import { expect } from 'vitest'
 import { encode } from '../../src/protocol/codec.ts'
 import { ConsumerProtocolAssignment } from '../../src/protocol/internal/consumer-protocol.ts'

@@ -2,7 +2,6 @@
  * Simulates a replica of a group, for random walks (`raft-walk.ts`) and transcripts (`raft-script.ts`). Its
  * log is a list in memory. Its disk syncs only when the test says so.
  */
-
 import type { GroupLog } from '../../src/cluster/raft/log-matching.ts'
 import type { Message, TermStart } from '../../src/cluster/raft/message.ts'
 import type { HardState, Output } from '../../src/cluster/raft/output.ts'

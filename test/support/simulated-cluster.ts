@@ -2,7 +2,6 @@
  * Brokers that form a cluster in a simulation, and a client. There are three, unless a test wants another
  * number. Time is virtual, so tests can wait for minutes, and the seed determines everything that happens.
  */
-
 import { pause } from '../../src/base/clock.ts'
 import { type Logger, silentLogger } from '../../src/base/logger.ts'
 import type { Broker } from '../../src/broker/broker.ts'

@@ -1,5 +1,4 @@
 /** Starts brokers with a key-value store, and sends requests to it as a client of etcd does. */
-
 import { onTestFinished } from 'vitest'
 import { silentLogger } from '../../src/base/logger.ts'
 import { MemoryDisk } from '../../src/base/memory-disk.ts'

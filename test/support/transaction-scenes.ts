@@ -1,5 +1,4 @@
 /** Steps that tests of transactions take in a `SimulatedCluster`. */
-
 import { GROUP_TOPIC, TRANSACTION_TOPIC } from '../../src/protocol/internal/topic-names.ts'
 import { bytesFrom } from '../simulation/replica-watch.ts'
 import type { SimulatedCluster } from './simulated-cluster.ts'

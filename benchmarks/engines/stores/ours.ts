@@ -2,7 +2,6 @@
  * Runs our engines through `loggerhead/store`, as other programs do. Their caches, write buffers and files
  * have the same sizes as LevelDB's, which are also the defaults.
  */
-
 import type { EngineName } from '../../../src/store/open.ts'
 import type { StoreOperation } from '../../../src/store/store.ts'
 import { bytes, openStore } from '../../../src/store.ts'

@@ -4,7 +4,6 @@
  * The replicas of a whole cluster do not fit in one process. So only three brokers run, each with its full
  * share of the replicas. The others exist as their replicas in the metadata, and as their claims.
  */
-
 import { replaceFile } from '../../../src/base/disk.ts'
 import { placeReplicas } from '../../../src/cluster/controller/placement.ts'
 import { type MetadataChange, newPartition } from '../../../src/cluster/metadata/metadata-records.ts'

@@ -4,7 +4,6 @@
  * A client sends a header once as text, and later only its number in a table. Both sides keep this table for
  * each connection. So a block of headers must be decoded even if its request is refused.
  */
-
 import { ConnectionError, Http2Error } from './http2-frames.ts'
 import { decodeHuffman } from './huffman-code.ts'
 import { staticHeaders } from './static-headers.ts'

@@ -3,7 +3,6 @@
  * ends after some time without a task. The thread keeps the process alive only while a task is running. The
  * code that runs inside the thread is in `task-server.ts`.
  */
-
 import type { Worker } from 'node:worker_threads'
 import type { Timer } from '../clock.ts'
 import type { DiskTask, Guard } from '../disk.ts'

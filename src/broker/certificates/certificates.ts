@@ -1,5 +1,4 @@
 /** Keeps the certificates of all listeners and ports with TLS, from the start of the broker to its end. */
-
 import type { HostProcess } from '../../base/host-process.ts'
 import { LOCAL_HOSTS } from '../../base/ip-address.ts'
 import type { Logger } from '../../base/logger.ts'

@@ -3,7 +3,6 @@
  *
  * Hot path: a successful request only raises counters.
  */
-
 import type { Clock } from '../../base/clock.ts'
 import { clipped } from '../../protocol/errors.ts'
 

@@ -12,7 +12,6 @@
  * Requests of one connection are always handled in order, even if one of them is delayed, because producers
  * rely on the order.
  */
-
 import { isPromise } from '../../base/built-ins.ts'
 import type { Timer } from '../../base/clock.ts'
 import { suggestion } from '../../base/did-you-mean.ts'

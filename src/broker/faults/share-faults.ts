@@ -4,7 +4,6 @@
  * An error for some partitions must not end the session. So the handler gets the request even if no partition
  * is left, and counts its epoch. A refused partition gets no records, and loses its acknowledgements.
  */
-
 import { ShareAcknowledge } from '../../protocol/messages/share-acknowledge.ts'
 import { ShareFetch } from '../../protocol/messages/share-fetch.ts'
 import type { AnyApi, RequestOf } from '../../protocol/schema.ts'

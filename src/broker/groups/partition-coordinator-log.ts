@@ -1,5 +1,4 @@
 /** Lets a coordinator use a replicated log for one term, with the transactions of its partition. */
-
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { PartitionReplicatedLog } from '../../cluster/partitions/partition-replicated-log.ts'
 import type { CoordinatorLog } from '../../coordinator/coordinator-log.ts'

@@ -2,7 +2,6 @@
  * AddOffsetsToTxn: adds the committed offsets of a group to a transaction. Newer producers leave this to the
  * group's coordinator (KIP-890).
  */
-
 import { KafkaError } from '../../protocol/errors.ts'
 import { AddOffsetsToTxn } from '../../protocol/messages/add-offsets-to-txn.ts'
 import { Operation, ResourceType } from '../../security/acl.ts'

@@ -5,7 +5,6 @@
  * voters. A node that runs alone has no controller listener, so the response contains the listener that the
  * client is connected to.
  */
-
 import type { MetadataReplica } from '../../cluster/membership/quorum.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { METADATA_TOPIC } from '../../protocol/internal/topic-names.ts'

@@ -2,7 +2,6 @@
  * FindCoordinator: returns the node that coordinates a group, a transactional id or a share partition. From
  * v4, a request can name several of them. The first request for a type creates the topic of its coordinators.
  */
-
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import type { TopicImage } from '../../cluster/metadata/metadata.ts'
 import { coordinatorPartition } from '../../coordinator/group-coordinator.ts'

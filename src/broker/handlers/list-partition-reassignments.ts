@@ -1,5 +1,4 @@
 /** ListPartitionReassignments: lists the partitions that move to other brokers. */
-
 import { differenceOf } from '../../cluster/controller/reassignment.ts'
 import { type Metadata, nodesOf, type TopicImage } from '../../cluster/metadata/metadata.ts'
 import { ListPartitionReassignments } from '../../protocol/messages/list-partition-reassignments.ts'

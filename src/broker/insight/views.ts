@@ -4,7 +4,6 @@
  * Brokers of different versions ask each other. So a released view may gain optional fields, and any other
  * change needs a new name.
  */
-
 import { certificates } from './certificates.ts'
 import { clients } from './clients.ts'
 import { balancer, layout, member } from './cluster.ts'

@@ -6,7 +6,6 @@
  * - A partition has one machine at a time. The next one opens after the last one has closed.
  * - The broker never waits for a machine, and no error of a machine stops it. The next use opens it again.
  */
-
 import { assert } from '../../base/assert.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Cluster } from '../../cluster/cluster.ts'

@@ -1,5 +1,4 @@
 /** All internal topics by name, and what follows from their descriptions for the cluster's partitions. */
-
 import { assert } from '../../base/assert.ts'
 import type { ClusterOptions } from '../../cluster/cluster-options.ts'
 import { reservedNameOf } from '../../cluster/controller/level-change.ts'

@@ -2,7 +2,6 @@
  * The key-value store of a broker. Its code is loaded when the store is used, so a broker without keys is
  * neither larger nor slower to start.
  */
-
 import { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import { KV_TOPIC } from '../../kv/region/region-log.ts'

@@ -1,5 +1,4 @@
 /** Reads from the settings what the key-value store may use, and how much of its history it keeps. */
-
 import { type LimitName, Limits } from '../../kv/limits.ts'
 import { parseRetentionMs, type Retention } from '../../kv/region/auto-compaction.ts'
 import type { Limit, LimitHits } from '../requests/limit-hits.ts'

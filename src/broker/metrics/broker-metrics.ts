@@ -7,7 +7,6 @@
  *
  * This file is long because each metric comes with its description.
  */
-
 import type { BufferPool } from '../../base/buffer-pool.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { HostProcess } from '../../base/host-process.ts'

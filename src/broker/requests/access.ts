@@ -4,7 +4,6 @@
  *
  * So may the internal principal, with which a broker asks on its own behalf (`sender`).
  */
-
 import { canonicalIp, isLoopbackIp } from '../../base/ip-address.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { CLUSTER_NAME, Operation, ResourceType } from '../../security/acl.ts'

@@ -4,7 +4,6 @@
  * If a request names several topics or groups, only those without the right are refused. The error is in the
  * same place of the response where Apache Kafka has it.
  */
-
 import { ConfigResource } from '../../cluster/metadata/metadata.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { CreatableTopic } from '../../protocol/messages/create-topics.ts'

@@ -1,5 +1,4 @@
 /** Finds settings with which a cluster would start, but not work as its operator expects. */
-
 import { GROUP_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_TOPIC } from '../../protocol/internal/topic-names.ts'
 import type { SettingsReader } from './broker-settings.ts'
 import { isLoopback, type ListenerConfig } from './listeners.ts'

@@ -1,5 +1,4 @@
 /** Describes the settings of each type of resource, as Kafka 4.4 reports them in DescribeConfigs. */
-
 import { isOnlyForAuthorizer } from './authorizer-settings.ts'
 import type { SettingsTable } from './broker-settings.ts'
 import { settingsTable, synonymsOf } from './broker-settings.ts'

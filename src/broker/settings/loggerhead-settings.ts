@@ -3,7 +3,6 @@
  *
  * This file is long because it is one table.
  */
-
 import { certificateSettings } from './security/certificate-settings.ts'
 import { usersSetting } from './security/user-list.ts'
 import { boolean, double, int, list, long, password, string } from './setting.ts'

@@ -1,5 +1,4 @@
 /** Serves the five APIs of the share coordinator. Their messages differ only in the fields of a partition. */
-
 import { nextTurn } from '../../base/clock.ts'
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { requireStorable } from '../../coordinator/groups/heartbeat/record-format.ts'

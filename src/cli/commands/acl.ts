@@ -1,5 +1,4 @@
 /** `loggerhead acl …`: creates, lists and deletes access rules. */
-
 import type { Command } from 'commander'
 import { createAcls, deleteAcls, findAcls } from '../../client/admin/acls.ts'
 import { type Acl, Operation, PatternType, Permission, ResourceType } from '../../security/acl.ts'

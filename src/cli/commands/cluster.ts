@@ -2,7 +2,6 @@
  * `loggerhead cluster …`: shows the brokers of a cluster and checks its health. Other verbs are in
  * `cluster/`.
  */
-
 import type { Command } from 'commander'
 import { pause } from '../../base/clock.ts'
 import { formatAddress } from '../../base/network.ts'

@@ -2,7 +2,6 @@
  * `loggerhead etcd`: runs a node that serves only the key-value store, with the flags and variables of the
  * program `etcd`. So scripts and test suites that start `etcd` can start Loggerhead.
  */
-
 import { type Command, Option } from 'commander'
 import { NodeDisk } from '../../base/node/node-disk.ts'
 import { loadConfig } from '../../broker/settings/load.ts'

@@ -4,7 +4,6 @@
  * The snapshot goes through the log of the store like every other write. So a running broker or cluster takes
  * it over the network. For a stopped broker, the command runs the broker in its own process.
  */
-
 import { Command } from 'commander'
 import { isError } from '../../base/built-ins.ts'
 import { CorruptionError, type File } from '../../base/disk.ts'

@@ -1,5 +1,4 @@
 /** @module-tag system */
-
 import { execFile } from 'node:child_process'
 import { cp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'

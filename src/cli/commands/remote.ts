@@ -1,5 +1,4 @@
 /** `loggerhead remote …`: works with the bucket of tiered storage. The verbs are in `remote/`. */
-
 import type { Command } from 'commander'
 import type { Terminal } from '../terminal.ts'
 import { registerAdopt } from './remote/adopt.ts'

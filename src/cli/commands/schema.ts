@@ -1,5 +1,4 @@
 /** `loggerhead schema …`: manages the schemas in any registry that has the REST API of Confluent's. */
-
 import { type Command, Option } from 'commander'
 import { path } from '../../base/http-client/url-path.ts'
 import { LEVELS, MODES, readConfig } from '../../services/registry/state/config.ts'

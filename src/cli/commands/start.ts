@@ -2,7 +2,6 @@
  * `loggerhead start`: runs a broker until a signal or `loggerhead stop` stops it; `lifecycle/stop-signals`
  * has the rules. The log goes to standard output, as plain lines on a terminal and otherwise as JSON.
  */
-
 import { type Command, Option } from 'commander'
 import { hasCode, LockedError } from '../../base/disk.ts'
 import { UnsyncedDisk } from '../../base/disks/unsynced-disk.ts'

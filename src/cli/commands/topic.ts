@@ -1,5 +1,4 @@
 /** `loggerhead topic …`: creates, shows, changes and deletes topics. */
-
 import type { Command } from 'commander'
 import { withChangeOptions } from '../config-changes.ts'
 import { withDeleteOptions } from '../confirm.ts'

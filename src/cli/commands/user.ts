@@ -1,5 +1,4 @@
 /** `loggerhead user …`: creates, lists and deletes users who log in with a password. */
-
 import type { Command } from 'commander'
 import { NodeRandom } from '../../base/node/node-random.ts'
 import { deleteUser, listUsers, mechanismName, setPassword } from '../../client/admin/users.ts'

@@ -1,5 +1,4 @@
 /** The output of `member`, `endpoint` and `alarm`. */
-
 import type { DecodedMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import type { AlarmResponse } from '../../services/etcd/grpc/alarm-method.ts'
 import type { MemberListResponse } from '../../services/etcd/grpc/cluster-service.ts'

@@ -2,7 +2,6 @@
  * Watches keys for as long as the command runs. If the connection is lost, the watch continues on another
  * endpoint after the last change that it has shown, so no change is missed or shown twice.
  */
-
 import { RpcError, RpcUnreachableError } from '../../base/node/rpc-client.ts'
 import { KvError, Status } from '../../kv/errors.ts'
 import {

@@ -1,5 +1,4 @@
 /** Renews a lease for as long as the command runs. */
-
 import { pause } from '../../base/clock.ts'
 import type { DecodedMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import type { LeaseKeepAliveResponse } from '../../services/etcd/grpc/lease-service.ts'

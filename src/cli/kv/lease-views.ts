@@ -1,5 +1,4 @@
 /** The output of `lease`. The JSON has the fields of the header beside those of the answer. */
-
 import type { DecodedMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import type {
   LeaseGrantResponse,

@@ -3,7 +3,6 @@
  * line suggests such a command, so they must match what the listener demands. What only the user knows is a
  * word in capitals. A password is never part of them.
  */
-
 import { type Address, formatAddress } from '../../base/network.ts'
 import type { LocalCertificates } from '../../base/node/local-authority.ts'
 import type { Config } from '../../broker/settings/load.ts'

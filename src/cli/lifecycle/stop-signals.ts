@@ -11,7 +11,6 @@
  * - In a container, this process has the id 1. The kernel ignores signals for which process 1 has no handler,
  *   so the handlers are installed before the broker starts.
  */
-
 import type { Logger } from '../../base/logger.ts'
 import { hasTerminal } from '../../base/node/terminal/standard-streams.ts'
 import { interruptListener } from './interrupts.ts'

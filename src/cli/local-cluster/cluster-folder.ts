@@ -6,7 +6,6 @@
  * which they recognize each other. It is written before the first node starts. So it also tells whether a
  * folder belongs to a cluster or to a single broker.
  */
-
 import { type Disk, readIfExists } from '../../base/disk.ts'
 import { writePrivateFile } from '../../base/node/private-file.ts'
 import type { Random } from '../../base/random.ts'

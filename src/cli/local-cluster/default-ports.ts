@@ -2,7 +2,6 @@
  * Finds default ports that another program, such as a single broker, uses already. The cluster then starts
  * without them. A port that the user has chosen is never replaced.
  */
-
 import type { Logger } from '../../base/logger.ts'
 import type { Network } from '../../base/network.ts'
 import type { Config } from '../../broker/settings/load.ts'

@@ -2,7 +2,6 @@
  * The settings that `loggerhead start --nodes` chooses for the nodes, so that they form a cluster on one
  * machine without getting in each other's way.
  */
-
 import { formatAddress } from '../../base/network.ts'
 import { type Config, type ConfigSources, rawSettings } from '../../broker/settings/load.ts'
 import { allPorts } from '../../services/catalogue.ts'

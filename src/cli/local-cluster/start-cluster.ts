@@ -5,7 +5,6 @@
  *
  * The log has the lines of all nodes, and one line when the whole cluster is ready.
  */
-
 import { prettyLine } from '../../base/json-logger.ts'
 import { LockWatch } from '../../base/lock-watch.ts'
 import type { Logger } from '../../base/logger.ts'

@@ -1,5 +1,4 @@
 /** Prints the results of commands: lines for people, JSON for programs. */
-
 import type { Terminal } from '../terminal.ts'
 import { withoutColours } from './table.ts'
 

@@ -3,7 +3,6 @@
  *
  * @module-tag system
  */
-
 import { expect, test } from 'vitest'
 import { PortClient } from '../../../test/support/port-client.ts'
 import { TierScene } from '../../../test/support/tier-scene.ts'

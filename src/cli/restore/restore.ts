@@ -12,7 +12,6 @@
  * - The cluster and its store say how far an earlier run has come, so the next one goes on from there.
  * - A topic that exists without this setting is never changed, and neither is the source.
  */
-
 import { pause } from '../../base/clock.ts'
 import type { ObjectStore } from '../../base/objects/object-store.ts'
 import { forEachConcurrently, Semaphore } from '../../base/semaphore.ts'

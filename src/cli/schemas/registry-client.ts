@@ -1,5 +1,4 @@
 /** A client for the REST API of Confluent's schema registry, which ours and others serve too. */
-
 import { path } from '../../base/http-client/url-path.ts'
 import type { Dependency, SchemaSource, SchemaType } from '../../schemas/format.ts'
 import { contextOf, qualify } from '../../services/registry/state/subjects.ts'

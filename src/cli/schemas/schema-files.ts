@@ -2,7 +2,6 @@
  * `loggerhead schema create` and `check`: read a schema from a file, together with the files that it imports.
  * An imported file has the subject that Confluent's serializers give it, which is its path in the import.
  */
-
 import { dirname, extname, join, resolve } from 'node:path'
 import { readWhole } from '../../base/disk.ts'
 import { path } from '../../base/http-client/url-path.ts'

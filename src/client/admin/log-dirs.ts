@@ -2,7 +2,6 @@
  * Asks brokers for their log directories, the sizes of partitions and the keys in them. Moves replicas
  * between directories.
  */
-
 import { HyperLogLog } from '../../base/collections/hyper-log-log.ts'
 import type { KafkaError } from '../../protocol/errors.ts'
 import { AlterReplicaLogDirs } from '../../protocol/messages/alter-replica-log-dirs.ts'

@@ -5,7 +5,6 @@
  * queue for months. So the queue replaces its producer after an error, and every few minutes. The new one
  * begins when the old one has ended, so the jobs of a partition stay in order.
  */
-
 import { isObject, requireWhole } from '../../base/arguments.ts'
 import { encodeRecord, listHeaders, type NewRecord } from '../../protocol/new-record.ts'
 import type { KafkaClient } from '../kafka-client.ts'

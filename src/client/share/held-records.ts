@@ -8,7 +8,6 @@
  * - A lost delivery is never acknowledged. The member may have acquired its offset again, and the
  *   acknowledgement would then count for the new delivery.
  */
-
 import { KafkaError } from '../../protocol/errors.ts'
 import type { BatchRecord } from '../../protocol/record.ts'
 import type { DecodeLimits } from '../fetched-records.ts'

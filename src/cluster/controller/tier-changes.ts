@@ -7,7 +7,6 @@
  *   without the store.
  * - Versions go on counting when tiering is switched off. So a late purge cannot hit a later upload.
  */
-
 import { ConfigResource, type Metadata, type TopicImage } from '../metadata/metadata.ts'
 import type { MetadataChange } from '../metadata/metadata-records.ts'
 import {

@@ -10,7 +10,6 @@
  *   retention time of a topic, and that file was not given, the topic keeps its records.
  * - No topic stays tiered. What Kafka has uploaded is in the format of its plugin, and stays where it is.
  */
-
 import { GROUP_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { LOST_DIRECTORY } from '../../storage/directory/folder-identity.ts'
 import { LEVEL_FEATURE, NEWEST_LEVEL } from '../metadata/feature-level.ts'

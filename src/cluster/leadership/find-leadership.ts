@@ -4,7 +4,6 @@
  * Invariant: everything that `findLeadership` reads is in the stamp of `leadershipStamps`. Metadata responses
  * are reused while that stamp is the same.
  */
-
 import type { Leaders } from '../links/leaders.ts'
 import type { Quorum } from '../membership/quorum.ts'
 import { type Metadata, nodesOf, type TopicImage } from '../metadata/metadata.ts'

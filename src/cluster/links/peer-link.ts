@@ -12,7 +12,6 @@
  * A broker may have several addresses, because the settings, the metadata and the broker itself may each name
  * one. The link tries them in turn, beginning with the one that worked last.
  */
-
 import type { Clock, Timer } from '../../base/clock.ts'
 import { Histogram, SECONDS_BOUNDS } from '../../base/metrics.ts'
 import type { Address, Connection, ConnectionEvents, Network } from '../../base/network.ts'

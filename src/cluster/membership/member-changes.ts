@@ -5,7 +5,6 @@
  * An announced node is a registration without roles. It votes only when it runs and has caught up, so unlike
  * in etcd, announcing a member never costs a cluster its majority.
  */
-
 import type { Address } from '../../base/network.ts'
 import { formatAddress } from '../../base/network.ts'
 import { decode, encode } from '../../protocol/codec.ts'

@@ -8,7 +8,6 @@
  * A second history begins here, so the folder gets a new cluster UUID. The folders of all other brokers are
  * foreign from now on, and keep their data. Another survivor can follow with its folder (`followRecovery`).
  */
-
 import { describeCluster } from '../../base/cluster-identity.ts'
 import type { Random } from '../../base/random.ts'
 import { DataFolderError, writeIdentity } from '../../storage/directory/data-folder.ts'

@@ -4,7 +4,6 @@
  *
  * Invariant: no map has a count of 0, or an empty collection.
  */
-
 import type { PartitionImage } from './metadata-records.ts'
 import { isReassigning, nodesOf, replicasOf } from './partition-image.ts'
 

@@ -1,5 +1,4 @@
 /** Reads the records of internal topics, in which the broker stores the commands of its state machines. */
-
 import type { LoggedEntry } from '../../protocol/logged-entry.ts'
 import { readRecords } from '../../protocol/record.ts'
 import {

@@ -2,7 +2,6 @@
  * Hands out ids for idempotent producers. The metadata log reserves them in blocks, so that most producers
  * need no write, and no id is ever used twice.
  */
-
 import type { Clock } from '../../base/clock.ts'
 import { jumpFrom } from '../../base/counter-jump.ts'
 import { type Controller, PRODUCER_ID_BLOCK, PRODUCER_IDS_PER_SECOND } from '../controller/controller.ts'

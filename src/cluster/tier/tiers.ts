@@ -7,7 +7,6 @@
  * - Total retention does not wait for rounds, so it goes on while the store hangs.
  * - After a failure, a partition waits twice as long as before, up to a minute.
  */
-
 import type { Timer } from '../../base/clock.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import { KafkaError } from '../../protocol/errors.ts'

@@ -1,5 +1,4 @@
 /** The keys and values of the key-value store, as programs see them. */
-
 import { type Bytes, bytesOf, isObject, requireWhole } from '../../base/arguments.ts'
 import type { KeyValue } from '../../kv/messages.ts'
 import type { EncodableMessage } from '../../protocol/protobuf/protobuf-message.ts'

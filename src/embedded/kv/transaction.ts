@@ -1,5 +1,4 @@
 /** Transactions: they compare some keys, and then carry out one of two lists of operations in one step. */
-
 import { type Bytes, isObject, list, refuse, requireOptions } from '../../base/arguments.ts'
 import {
   Compare,

@@ -2,7 +2,6 @@
  * Follows the changes of some keys. If the broker that reports them dies or no longer leads, another one
  * continues where it ended, so no change is missed or reported twice.
  */
-
 import { refuse, requireOptions, requireWhole } from '../../base/arguments.ts'
 import { pause } from '../../base/clock.ts'
 import { EventType } from '../../kv/messages.ts'

@@ -11,7 +11,6 @@
  *     ← { "id": 1, "value": [] }
  *     → { "release": 7 }
  */
-
 import type { Fault } from '../../broker/faults/fault.ts'
 import type { Faults } from '../../broker/faults/fault-injector.ts'
 import type { Contents } from '../contents.ts'

@@ -1,5 +1,4 @@
 /** The steps of a reset for topics, and for the groups, producers and transactions that topics store. */
-
 import { nextTurn } from '../../base/clock.ts'
 import { requireSuccess } from '../../client/error-response.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'

@@ -4,7 +4,6 @@
  * The controller of the cluster decides, whichever broker a client has asked. The outcome is in the metadata
  * of the cluster, so it is the same on all brokers. A command has no password, only what is stored of it.
  */
-
 import type { Random } from '../../base/random.ts'
 import { newDecoySecret } from '../../cluster/controller/credential-alteration.ts'
 import type { AccessChange } from '../../cluster/metadata/access-records.ts'

@@ -4,7 +4,6 @@
  *     NOSPACE   nothing can be added: puts and new leases fail, deletions and compactions do not
  *     CORRUPT   nothing can be changed
  */
-
 import { KvError } from '../errors.ts'
 import type { Alarm, AlarmChange, NewCommand } from './command.ts'
 import { costOf, isReadOnly } from './cost.ts'

@@ -9,7 +9,6 @@
  * Invariant: the changes of the compacted revision stay, with the versions that they have made, because a
  * watch may begin there. Only what they have replaced goes.
  */
-
 import { hasCode } from '../../base/disk.ts'
 import { successorOf } from '../../storage/engine/key-order.ts'
 import type { Operation } from '../../storage/engine.ts'

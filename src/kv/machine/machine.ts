@@ -16,7 +16,6 @@
  *
  * This file is long because the rules of a batch and of its parts hold for every kind of command.
  */
-
 import type { CorruptionError } from '../../base/disk.ts'
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { completeMessage, decodeStored, encodeMessage } from '../../protocol/protobuf/protobuf-message.ts'

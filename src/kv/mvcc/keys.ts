@@ -17,7 +17,6 @@
  * that newer versions of a key come first. In `h`, a zero byte of the key is written as 00 FF, so that the
  * versions of a key are neighbours, and keys keep their order.
  */
-
 import { escapeZeros, unescapeZeros } from '../../storage/engine/key-escapes.ts'
 import { successorOf } from '../../storage/engine/key-order.ts'
 import { prefixRange } from '../../storage/engine/prefix-range.ts'

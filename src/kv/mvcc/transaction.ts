@@ -8,7 +8,6 @@
  *   broker of the client reads that moment from the history later. So no replica reads for a client that it
  *   does not have, and no write waits for a read.
  */
-
 import { isPromise } from '../../base/built-ins.ts'
 import {
   completeMessage,

@@ -6,7 +6,6 @@
  * A small command can delete or replace any amount of data. So the machine takes its changes from here in
  * parts, and a draft remembers only the keys that it has put and the spans that it has deleted.
  */
-
 import { successorOf } from '../../storage/engine/key-order.ts'
 import { operationBytes } from '../../storage/engine/operation-sizes.ts'
 import { BATCH_BYTES_MAX, type Operation } from '../../storage/engine.ts'

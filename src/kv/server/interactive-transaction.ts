@@ -11,7 +11,6 @@
  *
  * The anomalies are those of Berenson and others, "A Critique of ANSI SQL Isolation Levels" (1995).
  */
-
 import { ownCopyOf } from '../../base/buffer-pool.ts'
 import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { successorOf } from '../../storage/engine/key-order.ts'

@@ -4,7 +4,6 @@
  *
  * Invariant: a reading yields all changes, or throws. It throws if the snapshot is released.
  */
-
 import { CompactedError, sizeOf } from '../machine/history.ts'
 import { isIn, type Span } from '../mvcc/keys.ts'
 import type { KvEvent } from '../mvcc/write-set.ts'

@@ -8,7 +8,6 @@
  * - A watcher without room leaves its source, and goes on from the engine when its reader has caught up. If
  *   there is no room for even one revision, the reader gets that one from the engine, part by part.
  */
-
 import type { Limits } from '../limits.ts'
 import { sizeOf } from '../machine/history.ts'
 import type { ReadScheduler } from '../machine/read-scheduler.ts'

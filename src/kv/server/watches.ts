@@ -14,7 +14,6 @@
  * - The changes that wait for slow readers take a limited amount of memory. The rest is read again later.
  * - A revision can have any size. One that is too large for the memory is streamed from the engine.
  */
-
 import { type Clock, waitAtMost } from '../../base/clock.ts'
 import { KvError } from '../errors.ts'
 import type { Limits } from '../limits.ts'

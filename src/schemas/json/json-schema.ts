@@ -4,7 +4,6 @@
  * A payload is one JSON value in UTF-8. Its numbers keep all their digits when it is printed or encoded, but
  * they are checked as doubles.
  */
-
 import { isError } from '../../base/built-ins.ts'
 import { isJsonArray, isJsonObject, type Json, JsonNumber, printJson } from '../../base/json/json-parser.ts'
 import { type Budget, type Format, type MessageIndexes, type Schema, SchemaError } from '../format.ts'

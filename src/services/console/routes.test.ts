@@ -3,7 +3,6 @@
  *
  * @module-tag system
  */
-
 import * as v from 'valibot'
 import { expect, test } from 'vitest'
 import { type Caller, ConsoleScene } from '../../../test/support/console-scene.ts'

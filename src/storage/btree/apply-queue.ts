@@ -9,7 +9,6 @@
  *   complete.
  * - After a failure, no further batch is applied, and readers never see a partly applied batch.
  */
-
 import { type Clock, nextTurn } from '../../base/clock.ts'
 import { Queue } from '../../base/queue.ts'
 import { EngineFailedError } from '../engine.ts'

@@ -7,7 +7,6 @@
  *   changed either.
  * - If a folder of Loggerhead has lost its `meta.properties`, the file is restored from the checkpoint.
  */
-
 import { type ClusterIdentity, describeCluster } from '../../base/cluster-identity.ts'
 import {
   type DirectoryLock,

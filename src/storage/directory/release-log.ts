@@ -1,5 +1,4 @@
 /** Releases what a closed log holds, so that its folder can be renamed or deleted. */
-
 import type { FileHandles } from '../file-handles.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
 

@@ -21,7 +21,6 @@
  *   directory is offline until the broker is restarted.
  * - A full disk is not a failure. The appends of the round are rejected, but later rounds may succeed.
  */
-
 import type { BufferPool, BufferRef } from '../../base/buffer-pool.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import { hasCode } from '../../base/disk.ts'

@@ -9,7 +9,6 @@
  *   therefore cuts its key out.
  * - This is only a cache in memory. Any range may be forgotten.
  */
-
 import { compareKeys, compareRanges, successorOf } from '../engine/key-order.ts'
 import { copyOf } from './table/cursor.ts'
 import type { Span } from './table/range-tombstones.ts'

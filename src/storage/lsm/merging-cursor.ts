@@ -9,7 +9,6 @@
  *
  * Hot path: called for each entry of a scan or a compaction.
  */
-
 import { compareAfterWords } from '../engine/key-order.ts'
 import type { Cursor, Pending } from './table/cursor.ts'
 

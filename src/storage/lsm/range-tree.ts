@@ -11,7 +11,6 @@
  * A tree never changes. Adding a range returns a new tree, which shares most nodes with the old one. So older
  * deletes need no place in the tree: a scan or a snapshot keeps the tree of its own moment.
  */
-
 import { compareRanges } from '../engine/key-order.ts'
 import type { Fragments } from './merging-fragments.ts'
 import type { DeletedRanges, Span } from './table/range-tombstones.ts'

@@ -13,7 +13,6 @@
  * - A delete itself is dropped if no snapshot is older than the delete, and if no deeper level has an entry
  *   that the delete hides.
  */
-
 import { isSameKey } from '../engine/key-order.ts'
 import { type Cursor, copyInto, DELETE } from './table/cursor.ts'
 

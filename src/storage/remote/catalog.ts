@@ -2,7 +2,6 @@
  * Finds the topics and partitions of a store without a broker. A listing skips the rest of each prefix that
  * it has met, so the number of requests grows with the partitions, and not with their pieces.
  */
-
 import { CorruptionError } from '../../base/disk.ts'
 import { isMissing, type ObjectStore } from '../../base/objects/object-store.ts'
 import { UnknownVersionError } from '../sealed-file.ts'

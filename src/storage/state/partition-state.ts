@@ -15,7 +15,6 @@
  *
  * Invariant: the state and the applied offset change in one atomic batch, so no record is applied twice.
  */
-
 import { AssertionError } from '../../base/assert.ts'
 import { ownCopyOf } from '../../base/buffer-pool.ts'
 import { isPromise } from '../../base/built-ins.ts'

@@ -1,5 +1,4 @@
 /** Checks that secrets are never visible, and that by default only this machine can reach the broker. */
-
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { createServer } from 'node:net'

@@ -1,5 +1,4 @@
 /** Attacks with streams that are not Kafka frames, and with requests that only brokers may send. */
-
 import { connect } from 'node:net'
 import { sleep } from '../../../compat-tests/support/process.ts'
 import { forEachConcurrently } from '../../../src/base/semaphore.ts'

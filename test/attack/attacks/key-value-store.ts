@@ -2,7 +2,6 @@
  * Attacks on the port of the key-value store. During each of them, another client of the store writes and
  * reads a key.
  */
-
 import { connect } from 'node:net'
 import { sleep } from '../../../compat-tests/support/process.ts'
 import { frameMessage } from '../../../src/base/grpc/grpc-messages.ts'

@@ -2,7 +2,6 @@
  * Attacks by clients that do not log in, or cannot. During each of them, a client that has logged in before
  * is served, and others with the right password can log in.
  */
-
 import { generateKeyPairSync } from 'node:crypto'
 import { SignJWT, UnsecuredJWT } from 'jose'
 import { sleep } from '../../../compat-tests/support/process.ts'

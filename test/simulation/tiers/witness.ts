@@ -4,7 +4,6 @@
  * - A start moves only as far as retention, DeleteRecords or the end of tiering allows.
  * - A replica removes from its disk only what is in the bucket or below the start.
  */
-
 import type { Clock } from '../../../src/base/clock.ts'
 import type { Broker } from '../../../src/broker/broker.ts'
 import type { Cluster } from '../../../src/cluster/cluster.ts'

@@ -1,5 +1,4 @@
 /** @module-tag system */
-
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'

@@ -5,7 +5,6 @@
  * Kafka does not tier compacted topics. Two more rules protect them: such a topic can neither switch tiering
  * off nor stop its uploads.
  */
-
 import { FeatureLevel } from '../../../cluster/metadata/feature-level.ts'
 import type { Metadata } from '../../../cluster/metadata/metadata.ts'
 import { KafkaError } from '../../../protocol/errors.ts'

@@ -2,7 +2,6 @@
  * `loggerhead cluster balance`: distributes partitions evenly over the brokers, and changes how many replicas
  * they have. Uses only Kafka's protocol.
  */
-
 import type { Command } from 'commander'
 import { ElectionType, electLeaders } from '../../../client/admin/elections.ts'
 import { topicContents } from '../../../client/admin/log-dirs.ts'

@@ -4,7 +4,6 @@
  * There are two steps, because the metadata and each partition have majorities of their own. The first one
  * needs the folder of a stopped broker (`recover-folder`), the second one a cluster that has a controller.
  */
-
 import type { Command } from 'commander'
 import { ElectionType, electLeaders } from '../../../client/admin/elections.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'

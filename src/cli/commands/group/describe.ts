@@ -1,5 +1,4 @@
 /** `loggerhead group describe`: shows the members, offsets and lag of groups. */
-
 import { partitionsOf } from '../../../client/cluster-view.ts'
 import { type DescribedGroup, offsetsOfGroup, wholeTopics } from '../../../client/groups.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'

@@ -1,5 +1,4 @@
 /** `loggerhead kv member|endpoint|defrag|move-leader|alarm` */
-
 import {
   alarmName,
   alarmView,

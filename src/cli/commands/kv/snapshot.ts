@@ -1,5 +1,4 @@
 /** `loggerhead kv snapshot save` */
-
 import { NodeClock } from '../../../base/node/node-clock.ts'
 import { writePrivateFile } from '../../../base/node/private-file.ts'
 import { type EtcdClient, procedures } from '../../kv/etcd-client.ts'

@@ -1,5 +1,4 @@
 /** `loggerhead kv txn` */
-
 import { procedures } from '../../kv/etcd-client.ts'
 import { type EtcdctlCommand, withSession } from '../../kv/etcdctl-command.ts'
 import { transactionView } from '../../kv/key-value-views.ts'

@@ -1,5 +1,4 @@
 /** `loggerhead kv watch` */
-
 import { ProgramError, runProgram } from '../../../base/node/foreground-process.ts'
 import { EtcdctlCommand, withSession } from '../../kv/etcdctl-command.ts'
 import { type DecodedWatchResponse, FollowedWatch, type WatchCreate } from '../../kv/followed-watch.ts'

@@ -1,5 +1,4 @@
 /** `loggerhead topic describe`: shows a summary, the settings and the partitions of topics. */
-
 import { type ConfigValue, describeConfigs } from '../../../client/admin/configs.ts'
 import { type KeyEstimate, type TopicContents, topicContents } from '../../../client/admin/log-dirs.ts'
 import type { PartitionView, TopicView } from '../../../client/cluster-view.ts'

@@ -1,5 +1,4 @@
 /** Implements `loggerhead topic add-partitions`, `loggerhead topic delete` and `loggerhead topic trim`. */
-
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { offsetsAt, readBounds } from '../../../client/offsets.ts'
 import { deleteTopics, growTopics, settle, trimPartitions } from '../../../client/topics.ts'

@@ -1,5 +1,4 @@
 /** The records of a consumer group, which are Kafka's types 3 to 8 and 16. */
-
 import type { ConsumerGroupMemberMetadataValue } from '../../../protocol/internal/consumer-group-records.ts'
 import {
   encodeRecordValue,

@@ -8,7 +8,6 @@
  * - A call fails at once if its records do not fit into `loggerhead.events.requests.memory.bytes`. Waiting
  *   would free no memory.
  */
-
 import { LRUCache } from 'lru-cache'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { partitionOfKey } from '../../../client/murmur2.ts'

@@ -16,7 +16,6 @@
  * - The digest of records comes from the records. So a Kafka client that forges the header cannot make other
  *   records count as stored.
  */
-
 import { LRUCache } from 'lru-cache'
 import type { Timer } from '../../../base/clock.ts'
 import type { OutgoingRecord } from '../../../client/producer.ts'

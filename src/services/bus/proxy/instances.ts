@@ -8,7 +8,6 @@
  * - The user is part of an instance's key, so no other user can reach it or take its name.
  * - Brokers that reach each other never hold the same key. Of two that claim it at once, the lower id wins.
  */
-
 import { LRUCache } from 'lru-cache'
 import type { Timer } from '../../../base/clock.ts'
 import { KafkaError } from '../../../protocol/errors.ts'

@@ -4,7 +4,6 @@
  * Everything comes from the schemas by which messages are encoded, so it is never out of date. There is one
  * file for each package. A message belongs to the first package that uses it, and later files import it.
  */
-
 import { Compare, Event, KeyValue, RequestOp, ResponseHeader, ResponseOp } from '../../../kv/messages.ts'
 import { fieldNameOf } from '../../../protocol/protobuf/json-message.ts'
 import {

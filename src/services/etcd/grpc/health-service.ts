@@ -1,5 +1,4 @@
 /** gRPC's own service `Health`, by which load balancers and Kubernetes ask whether a server works. */
-
 import { KvError } from '../../../kv/errors.ts'
 import { int64, string } from '../../../protocol/protobuf/protobuf-message.ts'
 import { type EtcdMethods, serverStreaming, unary } from './method.ts'

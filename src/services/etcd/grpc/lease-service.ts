@@ -1,5 +1,4 @@
 /** etcd's service `Lease`: keys that end unless their client renews them. */
-
 import type { Random } from '../../../base/random.ts'
 import { Semaphore } from '../../../base/semaphore.ts'
 import { ResponseHeader } from '../../../kv/messages.ts'

@@ -7,7 +7,6 @@
  * With `Regions`, `loggerhead kv region` lists, splits, merges and moves regions. A change can take minutes.
  * It goes on if its client leaves.
  */
-
 import { checkRestore, Restore } from '../../../kv/machine/restore.ts'
 import { ResponseHeader } from '../../../kv/messages.ts'
 import { bytes, int64, message, repeated, string } from '../../../protocol/protobuf/protobuf-message.ts'

@@ -2,7 +2,6 @@
  * gRPC's own service `ServerReflection`, by which tools such as grpcurl learn the services and their
  * messages. It has two versions with the same messages.
  */
-
 import { Status } from '../../../kv/errors.ts'
 import {
   bytes,

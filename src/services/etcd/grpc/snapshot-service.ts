@@ -1,5 +1,4 @@
 /** The part of etcd's service `Maintenance` that copies the whole store. */
-
 import { STORAGE_VERSION } from '../../../kv/backup/snapshot-writer.ts'
 import { sendSnapshot } from '../../../kv/backup/store-moment.ts'
 import { ResponseHeader } from '../../../kv/messages.ts'

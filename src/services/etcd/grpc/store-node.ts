@@ -1,5 +1,4 @@
 /** The node that serves the services of etcd's API. */
-
 import type { ResponseHeader } from '../../../kv/messages.ts'
 import type { KvStore } from '../../../kv/server/kv-store.ts'
 import type { EncodableMessage } from '../../../protocol/protobuf/protobuf-message.ts'

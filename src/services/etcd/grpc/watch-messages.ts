@@ -1,5 +1,4 @@
 /** The messages of etcd's service `Watch`. */
-
 import { Event, ResponseHeader } from '../../../kv/messages.ts'
 import {
   bool,

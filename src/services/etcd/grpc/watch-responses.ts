@@ -4,7 +4,6 @@
  * Many watchers get the same events. Their answers share the same objects, so each is encoded only once. A
  * large answer is streamed: it is encoded only when its client has room for it.
  */
-
 import { sizeOf } from '../../../kv/machine/history.ts'
 import type { KvEvent } from '../../../kv/mvcc/write-set.ts'
 import { type NumberedEvent, StoredChanges } from '../../../kv/server/stored-changes.ts'

@@ -5,7 +5,6 @@
  * The `ETag` of a key is the revision of its last change. `If-Match` and `If-None-Match` compare it in the
  * same command that writes.
  */
-
 import type { Clock } from '../../../base/clock.ts'
 import type { HttpRequest, HttpResponse } from '../../../base/http.ts'
 import type { ClientRights, KvAuthorizer } from '../../../kv/access/kv-authorizer.ts'

@@ -1,5 +1,4 @@
 /** The definition of a schema: all that its id stands for. */
-
 import { formatGuid } from '../../../schemas/wire-format.ts'
 import { fingerprint } from '../../../security/hashes.ts'
 import { type Annotations, guidInputOf, readMetadata, readRuleSet } from './annotations.ts'

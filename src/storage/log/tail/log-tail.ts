@@ -10,7 +10,6 @@
  * - The entries are contiguous, and end with the last acknowledged append.
  * - The cache drops the oldest entry first, and only after this entry was written to its segment's file.
  */
-
 import { assert } from '../../../base/assert.ts'
 import type { BufferRef } from '../../../base/buffer-pool.ts'
 import type { Flight } from '../../journal/flight.ts'

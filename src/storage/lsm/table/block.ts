@@ -12,7 +12,6 @@
  * Hot path: `#decodeEntry` is called for each entry of a read, scan or compaction. It decodes varints itself,
  * because a walk over a block takes a fifth longer with `VarintReader`.
  */
-
 import { compareRanges, sharedLength, wordAt } from '../../engine/key-order.ts'
 import { VARINT_BYTES_MAX, writeVarint } from '../../varint.ts'
 import { Cursor, copyInto, type Pending, PUT_ELSEWHERE } from './cursor.ts'

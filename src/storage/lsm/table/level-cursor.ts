@@ -2,7 +2,6 @@
  * Walks over several tables, one after another. The tables must not overlap. Nothing is read from a table
  * before the cursor reaches it.
  */
-
 import { compareKeys } from '../../engine/key-order.ts'
 import { Cursor, type Pending } from './cursor.ts'
 import type { Table } from './table.ts'

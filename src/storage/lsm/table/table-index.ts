@@ -5,7 +5,6 @@
  * In the file, the index is a list of keys and varints. In memory, it is a few typed arrays, because a large
  * tree has millions of blocks, and an object for each would need too much memory.
  */
-
 import { compareRanges, sharedLength, wordAt } from '../../engine/key-order.ts'
 import { VARINT_BYTES_MAX, VarintReader, writeVarint } from '../../varint.ts'
 

@@ -1,5 +1,4 @@
 /** The steps that the operations on objects and on parts share. */
-
 import type { NewBlob } from '../../state/blobs.ts'
 import { s3Error } from '../../state/errors.ts'
 import type { Bucket, BucketReader } from '../../state/machine.ts'
