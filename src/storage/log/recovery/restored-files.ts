@@ -101,10 +101,7 @@ async function restoreEpochs(environment: LogEnvironment, log: DurableLog): Prom
     if (epoch < epochs.latestEpoch) {
       throw new CorruptionError(segment.path, position, `epoch ${epoch} after ${epochs.latestEpoch}`)
     }
-    // The first epoch begins at the base offset of the segment, because compaction may have removed the first
-    // batches of the segment.
-    const isFirst = epochs.entries.length === 0
-    if (epoch >= 0) epochs.assign(epoch, isFirst ? segment.baseOffset : baseOffsetOf(buffer, at))
+    if (epoch >= 0) epochs.assign(epoch, baseOffsetOf(buffer, at))
   }
   if (epochs.entries.length > 0)
     await replace(environment, `${log.path}/${LEADER_EPOCH_FILE}`, epochs.format())
