@@ -178,3 +178,7 @@ export class KvError extends Error {
     this.code = code
   }
 }
+
+export function isKvError(error: unknown, ...names: KvErrorName[]): error is KvError {
+  return error instanceof KvError && names.includes(error.error)
+}

@@ -6,7 +6,6 @@
  * in the log directory. The log can restore the whole state, so an engine that is lost or damaged is filled
  * again.
  */
-
 import { isError } from '../../base/built-ins.ts'
 import { pause, type Timer } from '../../base/clock.ts'
 import { CorruptionError } from '../../base/disk.ts'
@@ -16,7 +15,7 @@ import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { PartitionReplicatedLog } from '../../cluster/partitions/partition-replicated-log.ts'
 import { identityOf } from '../../cluster/partitions/partitions.ts'
 import { KvAuthorizer } from '../../kv/access/kv-authorizer.ts'
-import { KvError } from '../../kv/errors.ts'
+import { isKvError, KvError } from '../../kv/errors.ts'
 import type { Limits } from '../../kv/limits.ts'
 import { memberIdOf } from '../../kv/member-id.ts'
 import { AutoCompaction } from '../../kv/region/auto-compaction.ts'
@@ -375,5 +374,5 @@ function folderOf({ log }: Partition): string {
 
 /** A store that has closed may still lead for a moment. Its caller then tries again. */
 function askNextLeader(error: unknown): never {
-  throw error instanceof KvError && error.error === 'STOPPED' ? new KafkaError('NOT_COORDINATOR') : error
+  throw isKvError(error, 'STOPPED') ? new KafkaError('NOT_COORDINATOR') : error
 }

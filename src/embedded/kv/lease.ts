@@ -1,8 +1,7 @@
 /** Leases: keys that are put with a lease end together with it. */
-
 import { refuse, requireOptions, requireWhole } from '../../base/arguments.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
-import { KvError } from '../../kv/errors.ts'
+import { isKvError, KvError } from '../../kv/errors.ts'
 import type { KvStore } from '../../kv/server/kv-store.ts'
 import type { StoreAccess } from './store-access.ts'
 
@@ -106,5 +105,5 @@ export async function revokeLease(store: KvStore, lease: bigint): Promise<void> 
 }
 
 export function hasEnded(error: unknown): boolean {
-  return error instanceof KvError && error.error === 'LEASE_NOT_FOUND'
+  return isKvError(error, 'LEASE_NOT_FOUND')
 }

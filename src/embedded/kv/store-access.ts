@@ -2,7 +2,7 @@
  * Finds the broker that leads the key-value store. If it dies or is replaced, tries again with the next one.
  */
 import type { Timer } from '../../base/clock.ts'
-import { KvError, type KvErrorName } from '../../kv/errors.ts'
+import { isKvError, KvError, type KvErrorName } from '../../kv/errors.ts'
 import { KV_TOPIC } from '../../kv/region/region-log.ts'
 import type { KvStore } from '../../kv/server/kv-store.ts'
 import { KafkaError } from '../../protocol/errors.ts'
@@ -101,7 +101,7 @@ export class StoreAccess {
 }
 
 function isTemporary(error: unknown): boolean {
-  return isTemporaryError(error) || (error instanceof KvError && error.error === 'NO_LEADER')
+  return isTemporaryError(error) || isKvError(error, 'NO_LEADER')
 }
 
 export function isUnsure(error: unknown): boolean {

@@ -13,11 +13,11 @@
  */
 import { type Clock, pause } from '../../base/clock.ts'
 import type { EncodableMessage } from '../../protocol/protobuf/protobuf-message.ts'
-import { KvError } from '../errors.ts'
+import { isKvError, KvError } from '../errors.ts'
 import { ROOT } from '../machine/region-map.ts'
 import type { Decide, Decision, Prepare } from '../machine/shard-messages.ts'
 import type { Result } from './messages.ts'
-import { isKvError, type Router, requireSuccess, TIMEOUT_MS } from './router.ts'
+import { type Router, requireSuccess, TIMEOUT_MS } from './router.ts'
 
 type NewPrepare = EncodableMessage<typeof Prepare>
 

@@ -7,12 +7,12 @@
  * The keys travel through the receiver's log, so each replica depends only on the log of its own region. The
  * last steps are a transaction, so a crash needs no rule of its own: the next copy removes what is left.
  */
-import { KvError } from '../errors.ts'
+import { isKvError, KvError } from '../errors.ts'
 import { lockable } from '../machine/locks.ts'
 import type { Span } from '../mvcc/keys.ts'
 import type { Commits } from './commit.ts'
 import { RoutedView } from './routed-reads.ts'
-import { isKvError, requireSuccess } from './router.ts'
+import { requireSuccess } from './router.ts'
 
 type History = ReturnType<RoutedView['history']>
 

@@ -9,11 +9,12 @@ import { type Clock, pause } from '../../base/clock.ts'
 import { forEachConcurrently } from '../../base/semaphore.ts'
 import { decodeStored } from '../../protocol/protobuf/protobuf-message.ts'
 import type { KeyRange } from '../../storage/engine.ts'
+import { isKvError } from '../errors.ts'
 import { Decision } from '../machine/shard-messages.ts'
 import { ALL_DECISIONS, ALL_ENDING_LEASES, leaseOfKey } from '../mvcc/keys.ts'
 import { chunksOf } from '../mvcc/view.ts'
 import { type RepairOptions, repair } from './repair.ts'
-import { isKvError, requireSuccess } from './router.ts'
+import { requireSuccess } from './router.ts'
 
 export interface JanitorOptions extends RepairOptions {
   readonly clock: Clock

@@ -9,7 +9,7 @@ import type { Logger } from '../../base/logger.ts'
 import type { Random } from '../../base/random.ts'
 import { forEachConcurrently, Semaphore } from '../../base/semaphore.ts'
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
-import { KvError } from '../errors.ts'
+import { isKvError, KvError } from '../errors.ts'
 import { type Piece, type RegionMap, ROOT } from '../machine/region-map.ts'
 import type { Span } from '../mvcc/keys.ts'
 import { checkKeys } from '../mvcc/range.ts'
@@ -19,7 +19,6 @@ import type { Commits } from './commit.ts'
 import { handOver } from './hand-over.ts'
 import type { RegionNetwork, Report } from './messages.ts'
 import type { RegionAdmin, RegionStatus } from './region-admin.ts'
-import { isKvError } from './router.ts'
 
 export interface OperationsOptions {
   readonly root: Region

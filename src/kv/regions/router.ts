@@ -8,7 +8,7 @@
  */
 import { type Clock, nextTurn, pause } from '../../base/clock.ts'
 import { decodeStored, encodeMessage } from '../../protocol/protobuf/protobuf-message.ts'
-import { KvError, type KvErrorName } from '../errors.ts'
+import { isKvError, KvError, type KvErrorName } from '../errors.ts'
 import { encodeCommand, type NewCommand } from '../machine/command.ts'
 import { RegionMap, ROOT } from '../machine/region-map.ts'
 import { MAP_KEY } from '../mvcc/keys.ts'
@@ -39,10 +39,6 @@ const causes: Partial<Record<KvErrorName, RetryCause>> = {
   ABORTED: 'aborted',
   NO_LEADER: 'no_leader',
   NOT_CAPABLE: 'no_leader',
-}
-
-export function isKvError(error: unknown, ...names: KvErrorName[]): error is KvError {
-  return error instanceof KvError && names.includes(error.error)
 }
 
 /** Returns the error of a step after a commit. NO_LEADER would tell the client that nothing has happened. */

@@ -9,7 +9,7 @@
  */
 import { type Clock, nextTurn } from '../../base/clock.ts'
 import { decodeStored } from '../../protocol/protobuf/protobuf-message.ts'
-import { KvError } from '../errors.ts'
+import { isKvError, KvError } from '../errors.ts'
 import { checkAlarms } from '../machine/alarms.ts'
 import { type Command, decodeCommand } from '../machine/command.ts'
 import { claimIn } from '../machine/locks.ts'
@@ -28,7 +28,7 @@ import { WriteSet } from '../mvcc/write-set.ts'
 import type { Region } from '../region/region.ts'
 import type { Attempt, Commits } from './commit.ts'
 import { RoutedView } from './routed-reads.ts'
-import { isKvError, type Router, requireSuccess } from './router.ts'
+import { type Router, requireSuccess } from './router.ts'
 
 /** Time for which the end of a lease waits for its regions. The root's leader then begins again. */
 const LEASE_END_MS = 30_000

@@ -6,7 +6,7 @@
  * clients of etcd do the same, so they can take part as well.
  */
 import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'
-import { KvError } from '../errors.ts'
+import { isKvError, KvError } from '../errors.ts'
 import {
   Compare,
   CompareResult,
@@ -139,7 +139,7 @@ export class Locks {
         }
       }
     } catch (error) {
-      if (!isCompacted(error)) throw error // the caller reads the present value
+      if (!isKvError(error, 'COMPACTED')) throw error // the caller reads the present value
     }
   }
 
@@ -172,7 +172,7 @@ export class Locks {
     try {
       for await (const { revision } of this.#store.watches.watch(options, signal)) return revision
     } catch (error) {
-      if (!isCompacted(error)) throw error // the caller looks again
+      if (!isKvError(error, 'COMPACTED')) throw error // the caller looks again
     }
     return after + 1
   }
@@ -188,8 +188,4 @@ function createdAt({ key, revision }: LockWaiter): Compare {
 
 function putOf(key: Buffer, value: Buffer, lease: bigint): RequestOp {
   return completeMessage(RequestOp, { put: completeMessage(PutRequest, { key, value, lease }) })
-}
-
-function isCompacted(error: unknown): boolean {
-  return error instanceof KvError && error.error === 'COMPACTED'
 }

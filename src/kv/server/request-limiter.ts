@@ -10,11 +10,10 @@
  *
  * Commands of the store itself do not come through here. So leases end also when clients send too much.
  */
-
 import type { RpcCaller } from '../../base/rpc.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
-import { KvError, Status } from '../errors.ts'
+import { isKvError, KvError, Status } from '../errors.ts'
 import type { Limits } from '../limits.ts'
 import { decodeCommand, encodeCommand, type NewCommand } from '../machine/command.ts'
 import { costOf, countsOf } from '../machine/cost.ts'
@@ -24,7 +23,6 @@ import type { TxnRequest } from '../messages.ts'
 import { KEY_BYTES_MAX } from '../mvcc/range.ts'
 import { PLAN_LIMITS } from '../mvcc/transaction-plan.ts'
 import type { Region } from '../region/region.ts'
-import { isKvError } from '../regions/router.ts'
 import type { Contention } from './contention.ts'
 import type { StoreSpace } from './store-space.ts'
 

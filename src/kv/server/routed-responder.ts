@@ -8,7 +8,7 @@ import { type Clock, nextTurn } from '../../base/clock.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import type { ProtobufFields } from '../../protocol/protobuf/protobuf-message.ts'
 import { type AnyMessage, collect, StreamedMessage } from '../../protocol/protobuf/streamed-message.ts'
-import { KvError } from '../errors.ts'
+import { isKvError, KvError } from '../errors.ts'
 import type { Outcome } from '../machine/machine.ts'
 import {
   type HeaderOf,
@@ -25,7 +25,7 @@ import { requireRevision } from '../mvcc/view.ts'
 import type { Reading } from '../region/reads.ts'
 import type { Regions } from '../regions/regions.ts'
 import { RoutedView } from '../regions/routed-reads.ts'
-import { afterCommit, isKvError } from '../regions/router.ts'
+import { afterCommit } from '../regions/router.ts'
 
 /** Size of a response that is made at once. */
 const SMALL_BYTES = 512 << 10

@@ -9,12 +9,12 @@
  * Invariant: the feed has got every change of the span up to `revision`, in the order of the revisions.
  */
 import { type Clock, nextTurn, pause } from '../../base/clock.ts'
-import { KvError } from '../errors.ts'
+import { isKvError, KvError } from '../errors.ts'
 import type { Piece, RegionMap } from '../machine/region-map.ts'
 import type { ChangePlace, Span } from '../mvcc/keys.ts'
 import { POLL_MS } from '../regions/region-server.ts'
 import { type PlacedEvent, RoutedView } from '../regions/routed-reads.ts'
-import { isKvError, type Router } from '../regions/router.ts'
+import type { Router } from '../regions/router.ts'
 import type { ChangeSource, OpenChanges } from './change-source.ts'
 import { WatchCatchUp } from './watch-catch-up.ts'
 import { WatchFeed } from './watch-feed.ts'

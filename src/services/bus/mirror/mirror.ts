@@ -11,9 +11,9 @@
  * - The creator's rights are checked after each read of the store. Even aborted records can be read.
  */
 import { waitAtMost } from '../../../base/clock.ts'
+import { isKvError } from '../../../kv/errors.ts'
 import { EventType } from '../../../kv/messages.ts'
 import type { KvEvent } from '../../../kv/mvcc/write-set.ts'
-import { isKvError } from '../../../kv/regions/router.ts'
 import type { KvStore } from '../../../kv/server/kv-store.ts'
 import { StoredChanges } from '../../../kv/server/stored-changes.ts'
 import type { Watcher } from '../../../kv/server/watcher.ts'
