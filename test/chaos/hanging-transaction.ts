@@ -1,7 +1,7 @@
 /** Takes the log of the coordinators away while a transaction is open. Its leader must abort it. */
 import { until } from '../../compat-tests/support/process.ts'
 import { Place, requireOffsets } from '../../src/client/offsets.ts'
-import { createTopics, deleteTopics } from '../../src/client/topics.ts'
+import { createTopics, deleteTopics, settle } from '../../src/client/topics.ts'
 import { TRANSACTION_TOPIC } from '../../src/protocol/internal/topic-names.ts'
 import { TransactionalClient } from '../support/transactional-client.ts'
 import { type Cluster, host } from './cluster.ts'
@@ -19,7 +19,7 @@ export function loseCoordinators({ nodes }: Cluster, meanwhile: () => Promise<st
     const times = { transactionTimeoutMs: 10 * patienceMs, requestTimeoutMs: patienceMs }
     const producer = new TransactionalClient(client, { transactionalId: name, protocol: 'new', ...times })
     await createTopics(client, [{ name, partitions: 1, replicationFactor: -1, configs: new Map() }])
-    await client.requireTopic(name)
+    await settle(client, [name], ({ errorCode }) => errorCode === 0)
     await producer.start()
     await producer.send(place, [Buffer.from('hanging')])
     const [deletion] = await deleteTopics(client, [TRANSACTION_TOPIC])

@@ -12,7 +12,7 @@ import { type Address, formatAddress } from '../../../src/base/network.ts'
 import { Place, requireOffsets } from '../../../src/client/offsets.ts'
 import { Producer } from '../../../src/client/producer.ts'
 import { Reader } from '../../../src/client/reader.ts'
-import { createTopics } from '../../../src/client/topics.ts'
+import { createTopics, settle } from '../../../src/client/topics.ts'
 import type { Draw } from '../../crash/draw.ts'
 import type { Report } from '../../crash/report.ts'
 import { itemsIn, resolveTransactions } from '../../support/transaction-log.ts'
@@ -87,7 +87,7 @@ export class ExactCopy {
     const topics = [from, to].map(name => ({ name, partitions, replicationFactor: -1, configs }))
     await withClient(this.#addresses, async client => {
       await createTopics(client, topics)
-      await client.requireTopic(from)
+      await settle(client, [from], ({ errorCode }) => errorCode === 0)
       const producer = new Producer(client)
       for (let number = 0; number < recordCount; number++) {
         const value = Buffer.from(`${Math.floor(number / partitions)} `.padEnd(valueBytes, '.'))
