@@ -24,6 +24,12 @@ export const raftMutants: readonly Mutant[] = [
     text: ' && isUpToDate(request, this.#log)',
   },
   {
+    breaks: 'a candidate leads although a failed write has shortened its log',
+    file: group,
+    text: 'isUpToDate(this.#log, election.log)',
+    instead: 'true',
+  },
+  {
     breaks: 'a replica votes twice in one term',
     file: group,
     text: '(this.#hardState.vote === null || this.#hardState.vote === from)',

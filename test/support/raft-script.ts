@@ -12,6 +12,7 @@
  *     slow 2 | sync 2              the disk of 2 waits for `sync`; `sync 2` also ends that
  *     flush 2 | flushed 2          a sync of 2 begins, which contains nothing that comes later; it ends
  *     votes 2                      the disk of 2 stores its vote, but no more records
+ *     fail 2                       a write of 2 fails, and its log loses the records that are not durable
  *     crash 2                      replica 2 starts again with what its disk holds
  *     voters 1 1 2 3 4             replica 1 learns the next version of the voters: 1, 2, 3 and 4
  *     transfer 1 2                 replica 1 hands leadership to 2
@@ -103,6 +104,12 @@ export class RaftScript {
     votes: ([id]) => {
       this.#replica(id).beginSync(true)
       this.#replica(id).endSync()
+      return []
+    },
+    fail: ([id]) => {
+      const replica = this.#replica(id)
+      replica.carryOut(replica.group.resign())
+      replica.log.truncate(replica.disk!.log.endOffset)
       return []
     },
     crash: ([id]) => {

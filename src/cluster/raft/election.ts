@@ -9,16 +9,22 @@ import type { VoteRequest } from './message.ts'
 import type { ReplicaId } from './voters.ts'
 import { isMajority, type Voters } from './voters.ts'
 
+/** What voters compare of a log. */
+type LogEnd = Pick<VoteRequest, 'newestTerm' | 'endOffset'>
+
 export class Election {
   readonly isPreVote: boolean
+  /** The log for which the candidate has asked for votes. */
+  readonly log: LogEnd
   readonly #voters: Voters
   readonly #granted = new Set<ReplicaId>()
   /** Greatest log start among the replicas that granted their vote. */
   startOffset = 0
 
-  constructor(voters: Voters, isPreVote: boolean) {
+  constructor(voters: Voters, isPreVote: boolean, { newestTerm, endOffset }: LogEnd) {
     this.#voters = voters
     this.isPreVote = isPreVote
+    this.log = { newestTerm, endOffset }
   }
 
   /** Counts a vote. A voter that answers twice counts once. */
@@ -33,10 +39,7 @@ export class Election {
 }
 
 /** Tells whether the candidate's log is at least as new as the voter's. */
-export function isUpToDate(
-  candidate: Pick<VoteRequest, 'newestTerm' | 'endOffset'>,
-  voter: { readonly newestTerm: number; readonly endOffset: number },
-): boolean {
+export function isUpToDate(candidate: LogEnd, voter: LogEnd): boolean {
   if (candidate.newestTerm !== voter.newestTerm) return candidate.newestTerm > voter.newestTerm
   return candidate.endOffset >= voter.endOffset
 }

@@ -20,6 +20,7 @@
  *   same way.
  * - A leader commits nothing before a majority holds its term's line. The records that earlier terms left are
  *   committed with it.
+ * - A candidate leads only if it still has the log for which it has asked for votes.
  * - Committed records are never truncated.
  *
  * This file is long because every event may change the term, and with it all other state. The parts that can
@@ -180,7 +181,7 @@ export class RaftNode {
    * candidate in this term.
    */
   #campaignAlone(): void {
-    this.#election = new Election(this.voters, false)
+    this.#election = new Election(this.voters, false, this.#log)
     this.#changeHardState({ term: this.term + 1, vote: this.id })
     const { startOffset, endOffset } = this.#log
     this.#beginTerm({ term: this.term, offset: endOffset })
@@ -340,7 +341,7 @@ export class RaftNode {
   // --- Elections
 
   #ask(kind: { isPreVote: boolean; isTransfer: boolean }): void {
-    this.#election = new Election(this.voters, kind.isPreVote)
+    this.#election = new Election(this.voters, kind.isPreVote, this.#log)
     if (!kind.isPreVote) {
       this.#changeHardState({ term: this.term + 1, vote: this.id })
       this.#checkedEnd = 0 // another candidate may win this term, and its log was not compared yet
@@ -389,7 +390,9 @@ export class RaftNode {
     election.grant(from, startOffset)
     if (!election.isWon) return
     if (isPreVote) this.#ask({ isPreVote: false, isTransfer: false })
-    else this.#lead(election)
+    else if (isUpToDate(this.#log, election.log)) this.#lead(election)
+    // A failed write has removed records that were not durable. The votes were for a log that has them.
+    else this.#ask({ isPreVote: true, isTransfer: false })
   }
 
   #lead({ startOffset }: { readonly startOffset: number }): void {
