@@ -11,8 +11,8 @@ import type { Partition } from '../../../src/cluster/partitions/partition.ts'
 import { bytesFrom } from '../replica-watch.ts'
 import { CommittedLog } from './committed-log.ts'
 
-/** A round of retention that has begun with a setting may end this much later. */
-const SETTING_MS = 3_000
+/** A round of retention that has begun with a setting may end this much later, if frames are delayed. */
+const SETTING_MS = 6_000
 /** Retention also counts the batches that are not committed yet. */
 const UNCOMMITTED_BYTES = 2_000
 
