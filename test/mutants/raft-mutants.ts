@@ -50,8 +50,8 @@ export const raftMutants: readonly Mutant[] = [
   {
     breaks: 'a candidate raises the term before it knows whether it would win',
     file: group,
-    text: 'else this.#ask({ isPreVote: true, isTransfer: false })',
-    instead: 'else this.#ask({ isPreVote: false, isTransfer: false })',
+    text: 'this.#campaignAlone()\n    else this.#ask({ isPreVote: true',
+    instead: 'this.#campaignAlone()\n    else this.#ask({ isPreVote: false',
   },
   {
     breaks: 'an old append removes the records that newer ones have brought',

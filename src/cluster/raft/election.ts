@@ -9,7 +9,7 @@ import type { VoteRequest } from './message.ts'
 import type { ReplicaId } from './voters.ts'
 import { isMajority, type Voters } from './voters.ts'
 
-/** What voters compare of a log. */
+/** The facts about a log that voters compare. */
 type LogEnd = Pick<VoteRequest, 'newestTerm' | 'endOffset'>
 
 export class Election {
