@@ -115,6 +115,22 @@ export class Replica {
     this.carryOut(this.group.persisted(written.change))
   }
 
+  /**
+   * Lets the write of the records that are not durable fail, as on a full disk; see `PartitionLog.rollBack`.
+   * Returns false if there are none.
+   */
+  failWrite(): boolean {
+    const { log, group, disk } = this
+    if (disk?.truncations !== group.truncations || disk.log.endOffset >= log.endOffset) return false
+    const end = disk.log.endOffset
+    this.#writing = null
+    this.carryOut(group.resign())
+    const begunHere = log.epochs.entries.find(({ startOffset }) => startOffset === end)
+    log.truncate(end)
+    if (begunHere) log.epochs.assign(begunHere.epoch, end)
+    return true
+  }
+
   /** Starts again with what the disk holds. */
   restart(disk: DiskState): void {
     this.log = disk.log.copy()

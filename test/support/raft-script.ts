@@ -107,9 +107,7 @@ export class RaftScript {
       return []
     },
     fail: ([id]) => {
-      const replica = this.#replica(id)
-      replica.carryOut(replica.group.resign())
-      replica.log.truncate(replica.disk!.log.endOffset)
+      this.#replica(id).failWrite()
       return []
     },
     crash: ([id]) => {

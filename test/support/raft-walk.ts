@@ -1,9 +1,9 @@
 /**
  * A random walk of one group over five nodes, on the real consensus code.
  *
- * The walk delivers, delays, repeats and loses messages. It syncs disks late or in part, crashes, pauses and
- * cuts off nodes, wipes folders, deletes old records, and changes the voters. Then the faults stop, and the
- * group must agree.
+ * The walk delivers, delays, repeats and loses messages. It syncs disks late or in part, fails writes,
+ * crashes, pauses and cuts off nodes, wipes folders, deletes old records, and changes the voters. Then the
+ * faults stop, and the group must agree.
  *
  * After every step these hold, or the walk throws an error:
  * - An offset is committed once, with one record.
@@ -25,6 +25,7 @@ export interface WalkCounts {
   bases: number
   wipes: number
   transfers: number
+  failedWrites: number
 }
 
 const NODES = 5
@@ -77,6 +78,7 @@ export class RaftWalk {
     bases: 0,
     wipes: 0,
     transfers: 0,
+    failedWrites: 0,
   }
   readonly #random: SeededRandom
   readonly #nodes: Node[]
@@ -84,6 +86,8 @@ export class RaftWalk {
   readonly #ownsVoters: boolean
   /** True when disks sync at once. */
   readonly #isFast: boolean
+  /** True when writes fail, as on a full disk. */
+  readonly #hasFullDisks: boolean
   readonly #packetsMax: number
   readonly #versions: Voters[] = []
   readonly #folderOf = new Map<ReplicaId, number>()
@@ -104,6 +108,7 @@ export class RaftWalk {
     this.#random = new SeededRandom(seed)
     this.#ownsVoters = this.#below(3) === 0
     this.#isFast = this.#below(3) > 0
+    this.#hasFullDisks = seed % 4 === 0
     this.#packetsMax = this.#one([8, 15, 60])
     const members = [0, 1, 2].map(index => this.#newStay(index, 0))
     this.#versions.push({ version: 0, members, learners: [] })
@@ -161,6 +166,7 @@ export class RaftWalk {
       [varied(100), leading(leader => this.#proposeVoters(leader))],
       [varied(5), leading(leader => this.#transfer(leader))],
       [varied(3), leading(leader => this.#carryOut(leader, leader.group.resign()))],
+      [this.#hasFullDisks ? varied(200) : 0, awake(replica => this.#failWrite(replica))],
     ]
   }
 
@@ -189,6 +195,11 @@ export class RaftWalk {
     // A new replica is durable together with the place in the metadata that it was read from.
     if (!replica.disk) node.durableVersion = node.readVersion
     replica.endSync()
+    this.#settle(replica)
+  }
+
+  #failWrite(replica: Replica): void {
+    if (replica.failWrite()) this.counts.failedWrites++
     this.#settle(replica)
   }
 

@@ -4,8 +4,8 @@ import { RaftWalk, type WalkCounts } from '../../../test/support/raft-walk.ts'
 import { forEachSeed, isRepetition } from '../../../test/support/seeds.ts'
 
 const WALKS = casesByEffort({ quick: 100, ci: 5_000, long: 200_000 })
-/** A lone voter forgot its vote, and voters were replaced too early. */
-const REGRESSIONS = [32_874, 207_191]
+/** A lone voter forgot its vote, voters were replaced too early, and a candidate led after a failed write. */
+const REGRESSIONS = [32_874, 207_191, 61_884]
 
 test(`${WALKS} random walks of five nodes lose no committed record, and end in agreement`, async () => {
   const total: Partial<WalkCounts> = {}
