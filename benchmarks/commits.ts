@@ -24,7 +24,7 @@ import { settleDisk } from './machine.ts'
 
 const usage = `npm run bench -- commits --base REF [options]
   --loads a,b     small, wide, batches, bulk, fetch, tail, classic (all but fetch),
-                  and start, which compares the time of a start and the idle memory
+                  and start, which compares the time of a start, and the memory after 3 s and 90 s
   --rounds N      pairs of runs (10)
   --starts N      repeats all rounds this often, each time with new processes (1)
   --seconds N     seconds of a run (3)
@@ -52,40 +52,48 @@ const { values } = parseArgs({
 type Loads = ReturnType<typeof chooseLoads>
 /** A figure of each round. For a load, it is the CPU time per request in microseconds. */
 type Samples = [now: number[], base: number[]]
+type Start = { readonly broker: Broker; readonly ms: number; readonly mebibytes: number }
 
 const BUILDS = ['now', 'base']
-const IDLE_MS = 3_000
+const STARTED_MS = 3_000
+/** V8 returns the memory that the start has needed only after about 40 s. */
+const IDLE_MS = 90_000
 
-function prepareBuild(parent: string): Promise<Broker> {
+function prepareBuild(parent: string, name = 'broker'): Promise<Broker> {
   const settings = { 'group.initial.rebalance.delay.ms': '0', ...(values.unsynced && unsynced) }
-  return prepareBroker('broker', { kind: 'loggerhead', settings, nodes: values.cluster ? 3 : 1 }, parent)
+  return prepareBroker(name, { kind: 'loggerhead', settings, nodes: values.cluster ? 3 : 1 }, parent)
 }
 
-/** Starts each build with an empty folder in each round. The first round only warms the caches. */
-async function compareStarts(folder: string): Promise<[string, Samples][]> {
-  const [times, memory]: [Samples, Samples] = [
-    [[], []],
-    [[], []],
-  ]
+async function residentMebibytes({ pids }: Broker): Promise<number> {
+  const status = await readFile(`/proc/${pids[0]}/status`, 'utf8')
+  return Number(/VmRSS:\s+(\d+)/.exec(status)![1]) / 1_024
+}
+
+/**
+ * Starts each build with an empty folder in each round. The first round only warms the caches. The brokers
+ * keep running, and are added to `brokers`, so that they all become idle at the same time.
+ */
+async function compareStarts(folder: string, brokers: Broker[]): Promise<[string, Samples][]> {
+  const starts: [Start[], Start[]] = [[], []]
   for (let round = -1; round < Number(values.rounds); round++) {
     for (const index of round % 2 === 0 ? [0, 1] : [1, 0]) {
-      const broker = await prepareBuild(join(folder, BUILDS[index]!))
-      try {
-        await settleDisk(folder)
-        const startMs = await broker.start()
-        await sleep(IDLE_MS)
-        const status = await readFile(`/proc/${broker.pids[0]}/status`, 'utf8')
-        if (round < 0) continue
-        times[index]!.push(startMs)
-        memory[index]!.push(Number(/VmRSS:\s+(\d+)/.exec(status)![1]) / 1_024)
-      } finally {
-        await broker.remove()
-      }
+      const broker = await prepareBuild(join(folder, BUILDS[index]!), `round${round}`)
+      brokers.push(broker)
+      await settleDisk(folder)
+      const ms = await broker.start()
+      await sleep(STARTED_MS)
+      if (round >= 0) starts[index]!.push({ broker, ms, mebibytes: await residentMebibytes(broker) })
     }
   }
+  await sleep(IDLE_MS)
+  const samples = async (figure: (start: Start) => number | Promise<number>): Promise<Samples> => [
+    await Promise.all(starts[0].map(figure)),
+    await Promise.all(starts[1].map(figure)),
+  ]
   return [
-    ['start (ms)', times],
-    ['idle memory (MiB)', memory],
+    ['start (ms)', await samples(({ ms }) => ms)],
+    ['memory after the start (MiB)', await samples(({ mebibytes }) => mebibytes)],
+    ['idle memory (MiB)', await samples(({ broker }) => residentMebibytes(broker))],
   ]
 }
 
@@ -105,7 +113,7 @@ async function main(base: string): Promise<number> {
       for (const one of chosen) await alternate(one, brokers, folder, samples.get(one.name)!)
       for (const broker of brokers.splice(0)) await broker.remove()
     }
-    const starts = names.includes('start') ? await compareStarts(folder) : []
+    const starts = names.includes('start') ? await compareStarts(folder, brokers) : []
     return compareLoads(new Map([...samples, ...starts]))
   } finally {
     for (const broker of brokers) await broker.remove()
