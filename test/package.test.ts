@@ -12,6 +12,7 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
+  statSync,
   symlinkSync,
   unlinkSync,
   writeFileSync,
@@ -86,6 +87,20 @@ test('contains only the program and its documentation', () => {
   // The package must have few files, because the program needs about a millisecond to load each of them. Most
   // belong to commands and services, and a start does not load them. Only browsers load those in `console`.
   expect(files.filter(name => name.endsWith('.js') && !name.startsWith('console')).length).toBeLessThan(210)
+})
+
+test('has less than 40 MB, with all that it depends on', () => {
+  // vitest is an optional peer, which npm does not install with the package.
+  const selector = '#loggerhead, #loggerhead > :not(#vitest), #loggerhead > :not(#vitest) *'
+  const query = execFileSync('npm', ['query', selector], {
+    cwd: installed,
+    encoding: 'utf8',
+  })
+  const folders = (JSON.parse(query) as { path: string }[]).map(({ path }) => path)
+  expect(folders.length).toBeGreaterThan(Object.keys(packageJson.dependencies).length)
+  const entries = folders.flatMap(path => readdirSync(path, { recursive: true, withFileTypes: true }))
+  const files = new Set(entries.filter(entry => entry.isFile()).map(one => join(one.parentPath, one.name)))
+  expect([...files].reduce((bytes, path) => bytes + statSync(path).size, 0)).toBeLessThan(40e6)
 })
 
 /** Returns the text of each declaration file of the package. */
