@@ -30,7 +30,7 @@ export async function takeSample(spared: ClusterNode, nodes: readonly ClusterNod
   return {
     atMs: performance.now(),
     heap: Number(await readFile(join(folder, `heap-${spared.pid}`), 'utf8')) / MIB,
-    // Chunks of the remote store stay in memory for 30 s, so only some samples have these 5 MiB.
+    // Chunks of the remote store stay in memory for 30 s, so only some samples have these 5 to 9 MiB.
     buffers: (metric('nodejs_external_memory_bytes') - metric('loggerhead_remote_cache_bytes')) / MIB,
     resident: metric('process_resident_memory_bytes') / MIB,
     descriptors: await countDescriptors(spared),
