@@ -10,7 +10,7 @@
  * Two starts of the same build can differ by 5 % for their whole life. More rounds do not average that out,
  * but `--starts` does.
  */
-import { mkdtemp, readFile, rm } from 'node:fs/promises'
+import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -30,7 +30,7 @@ const usage = `npm run bench -- commits --base REF [options]
   --seconds N     seconds of a run (3)
   --percent N     the allowed increase in CPU time per request (3)
   --unsynced      acknowledge records before they are synced, as Kafka does
-  --cluster       three nodes with three replicas, and the CPU time of all of them
+  --cluster       three nodes with three replicas, and the CPU time and memory of all of them
   --folder DIR    the folder for the brokers' data (the system's temporary folder)`
 
 const { values } = parseArgs({
@@ -64,9 +64,8 @@ function prepareBuild(parent: string, name = 'broker'): Promise<Broker> {
   return prepareBroker(name, { kind: 'loggerhead', settings, nodes: values.cluster ? 3 : 1 }, parent)
 }
 
-async function residentMebibytes({ pids }: Broker): Promise<number> {
-  const status = await readFile(`/proc/${pids[0]}/status`, 'utf8')
-  return Number(/VmRSS:\s+(\d+)/.exec(status)![1]) / 1_024
+async function residentMebibytes(broker: Broker): Promise<number> {
+  return (await load('usage', broker)).residentBytes / 2 ** 20
 }
 
 /**
