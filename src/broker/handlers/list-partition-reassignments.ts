@@ -28,9 +28,10 @@ function reassigned({ counts }: Metadata, topic: TopicImage | undefined, indexes
     .sort((a, b) => a - b)
     .map(partitionIndex => {
       const image = topic.partitions[partitionIndex]!
-      const { adding, removing } = differenceOf(image)
       const replicas = nodesOf(image)
-      return { partitionIndex, replicas, addingReplicas: adding, removingReplicas: removing }
+      // Clients take all other replicas for the target. So one that an earlier target has added counts too.
+      const removingReplicas = replicas.filter(id => !image.wanted.includes(id))
+      return { partitionIndex, replicas, addingReplicas: differenceOf(image).adding, removingReplicas }
     })
   return partitions.length > 0 ? [{ name: topic.name, partitions }] : []
 }

@@ -1,9 +1,11 @@
 /** Moves partitions to other brokers. */
 import { AlterPartitionReassignments } from '../../protocol/messages/alter-partition-reassignments.ts'
 import { ListPartitionReassignments } from '../../protocol/messages/list-partition-reassignments.ts'
+import { Metadata } from '../../protocol/messages/metadata.ts'
+import { partitionsOf, type TopicView } from '../cluster-view.ts'
 import { errorOf } from '../error-response.ts'
 import type { KafkaClient } from '../kafka-client.ts'
-import type { PartitionOutcome, TopicPartition } from '../topic-partition.ts'
+import { keyOf, type PartitionOutcome, type TopicPartition } from '../topic-partition.ts'
 
 /** The brokers that shall have a partition, the preferred leader first. Null cancels a move. */
 export interface Reassignment extends TopicPartition {
@@ -56,4 +58,44 @@ export async function findMoving(client: KafkaClient): Promise<MovingPartition[]
       return { topic: name, partition: partitionIndex, replicas, adding, removing }
     }),
   )
+}
+
+/** Returns the brokers that have a partition when its move has ended, the preferred leader first. */
+export function targetOf({ replicas, removing }: MovingPartition): number[] {
+  return replicas.filter(id => !removing.includes(id))
+}
+
+/**
+ * Returns where the partitions of `topics` are, or where they will be when all present moves have ended.
+ * Leaves out those that were deleted since `topics` was read.
+ *
+ * Metadata lists the old and the new replicas of a moving partition alike, and a move may begin or end
+ * between two requests. A plan that kept all those replicas would raise the replication factor for good. So
+ * a partition is at rest only if it has the same replicas before and after a list of moves that lacks it.
+ */
+export async function readPlaces(
+  client: KafkaClient,
+  topics: readonly TopicView[],
+): Promise<(TopicPartition & { readonly replicas: readonly number[] })[]> {
+  const partitions = partitionsOf(topics)
+  const places = new Map<string, readonly number[]>()
+  for (let unsettled = partitions; unsettled.length > 0; ) {
+    const moving = new Map((await findMoving(client)).map(one => [keyOf(one), targetOf(one)]))
+    // Another broker may not have replayed the end of a move yet.
+    const controller = await client.toController()
+    const answer = await controller.request(Metadata, { topics: null, allowAutoTopicCreation: false })
+    const after = new Map(partitionsOf(client.view.update(answer)).map(one => [keyOf(one), one]))
+    unsettled = unsettled.flatMap(before => {
+      const key = keyOf(before)
+      const isSame = after.get(key)?.replicas.join() === before.replicas.join()
+      const place = moving.get(key) ?? (isSame ? before.replicas : undefined)
+      if (!place) return after.get(key) ?? []
+      places.set(key, place)
+      return []
+    })
+  }
+  return partitions.flatMap(({ topic, partition }) => {
+    const replicas = places.get(keyOf({ topic, partition }))
+    return replicas ? { topic, partition, replicas } : []
+  })
 }

@@ -6,6 +6,7 @@
 import { describe, expect, test } from 'vitest'
 import { entriesOf } from '../../../test/simulation/replica-watch.ts'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { readPlaces } from '../../client/admin/reassignments.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { AlterPartitionReassignments } from '../../protocol/messages/alter-partition-reassignments.ts'
 import { ElectLeaders } from '../../protocol/messages/elect-leaders.ts'
@@ -44,6 +45,12 @@ async function append(cluster: SimulatedCluster, value: string) {
   }
 }
 
+/** Cuts broker 3 off, so that no move to it can end. */
+async function isolateThird(cluster: SimulatedCluster) {
+  for (const id of [1, 2]) cluster.simulation.network.cut(`broker-${id}`, 'broker-3')
+  await cluster.until(() => !cluster.brokers.get(1)!.context.cluster.quorum!.isAlive(3))
+}
+
 describe('a partition moves', () => {
   test.each([
     { from: [1], to: [2] },
@@ -78,8 +85,7 @@ test('a move shows its progress, and can be cancelled', () =>
   SimulatedCluster.play(async cluster => {
     await cluster.createTopic('t', [[1, 2]])
     await append(cluster, 'one')
-    for (const id of [1, 2]) cluster.simulation.network.cut(`broker-${id}`, 'broker-3')
-    await cluster.until(() => !cluster.brokers.get(1)!.context.cluster.quorum!.isAlive(3))
+    await isolateThird(cluster)
     expect(await move(cluster, [3, 2])).toMatchObject({ errorCode: 0 })
     await cluster.pause(1_000)
     expect(await list(cluster)).toEqual([
@@ -93,6 +99,36 @@ test('a move shows its progress, and can be cancelled', () =>
     await append(cluster, 'three')
     expect(await list(cluster)).toEqual([])
     expect(await move(cluster, null)).toMatchObject({ errorCode: ErrorCode.NO_REASSIGNMENT_IN_PROGRESS })
+  }))
+
+test('a replica that only an earlier target wanted is listed as one to remove', () =>
+  SimulatedCluster.play(async cluster => {
+    await cluster.createTopic('t', [[1]])
+    await append(cluster, 'one')
+    await isolateThird(cluster)
+    await move(cluster, [2, 3])
+    await cluster.pause(1_000)
+    await move(cluster, [3])
+    expect(await list(cluster)).toEqual([
+      { partitionIndex: 0, replicas: [3, 1, 2], addingReplicas: [3], removingReplicas: [1, 2] },
+    ])
+  }))
+
+test('a client finds the target of a partition, even if its move ends between two requests', () =>
+  SimulatedCluster.play(async cluster => {
+    const { client } = cluster
+    await cluster.createTopic('t', [[1, 2]])
+    await isolateThird(cluster)
+    await move(cluster, [3, 2])
+    await cluster.pause(1_000)
+    const topics = await client.refresh(['t'])
+    expect(topics[0]!.partitions[0]!.replicas).toEqual([3, 2, 1])
+    const target = [{ topic: 't', partition: 0, replicas: [3, 2] }]
+    expect(await readPlaces(client, topics)).toEqual(target)
+
+    cluster.simulation.network.heal()
+    await cluster.until(() => nodes(cluster).join() === '3,2')
+    expect(await readPlaces(client, topics)).toEqual(target)
   }))
 
 test('replicas on lost brokers leave first, so that the others keep their majority', () =>

@@ -5,7 +5,7 @@
 import type { Command } from 'commander'
 import { ElectionType, electLeaders } from '../../../client/admin/elections.ts'
 import { topicContents } from '../../../client/admin/log-dirs.ts'
-import { findMoving } from '../../../client/admin/reassignments.ts'
+import { readPlaces } from '../../../client/admin/reassignments.ts'
 import type { TopicView } from '../../../client/cluster-view.ts'
 import { partitionsOf } from '../../../client/cluster-view.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
@@ -171,21 +171,6 @@ async function requireInPlace(
         `${namesText(inOrder(misplaced).map(partitionName))}: not where the plan says, because somebody has cancelled a move or created a partition meanwhile; repeat this command`,
       )
   }
-}
-
-/** Returns where the partitions are, or where they will be when all present moves have ended. */
-export async function readPlaces(
-  client: KafkaClient,
-  topics: readonly TopicView[],
-): Promise<PlacedPartition[]> {
-  const moving = new Map((await findMoving(client)).map(one => [keyOf(one), one]))
-  return topics.flatMap(({ name: topic, partitions }) =>
-    partitions.map(({ partition, replicas }) => {
-      const { adding = [], removing = [] } = moving.get(keyOf({ topic, partition })) ?? {}
-      const kept = replicas.filter(id => !removing.includes(id))
-      return { topic, partition, replicas: [...kept, ...adding.filter(id => !kept.includes(id))] }
-    }),
-  )
 }
 
 /** Returns all topics except the internal ones that are on every broker. */

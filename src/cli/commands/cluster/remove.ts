@@ -8,6 +8,7 @@
  */
 import type { Command } from 'commander'
 import { pause } from '../../../base/clock.ts'
+import { readPlaces } from '../../../client/admin/reassignments.ts'
 import { describeQuorum, unregisterNode } from '../../../client/cluster-nodes.ts'
 import { partitionsOf } from '../../../client/cluster-view.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
@@ -30,7 +31,7 @@ import { printOutcomes } from '../../output/outcomes.ts'
 import { Progress } from '../../output/progress.ts'
 import { namesText, partitionName, partitionsText } from '../../output/table.ts'
 import type { Terminal } from '../../terminal.ts'
-import { findTopics, followPlan, noteBlocked, type PlanOptions, readPlaces } from './balance.ts'
+import { findTopics, followPlan, noteBlocked, type PlanOptions } from './balance.ts'
 
 interface DrainOptions extends PlanOptions {
   fewerReplicas?: boolean
