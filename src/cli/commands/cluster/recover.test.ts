@@ -43,6 +43,25 @@ test('cluster recover lets partitions go on that have lost a majority, if the us
   expect(await leaderless()).toEqual([])
 })
 
+test('cluster recover lets a partition go on that has lost its only voter during a move', {
+  tags: 'system',
+}, async () => {
+  const { cluster, cli } = await start()
+  await cli('topic create orders -p 1 -r 1')
+  await cli('cluster reassign start orders --to 3')
+  await cli('cluster reassign wait')
+  for (let i = 0; i < 3; i++) await cluster.produce('orders', [{ value: Buffer.alloc(900_000) }])
+  await cli('cluster reassign start orders --to 1,2 --throttle 1000')
+  await cluster.kill(3)
+  const leaderless = async () => JSON.parse((await cli('cluster health --json')).lines[0]!).leaderless
+  await expect.poll(leaderless, { timeout: 20_000 }).toEqual(['orders-0'])
+
+  // The new replicas may not have received anything yet.
+  const { code, lines } = await cli('cluster recover --empty --yes')
+  expect([code, lines.at(-1)]).toEqual([0, '  loggerhead cluster balance --replicas 2 --topic orders'])
+  expect(await leaderless()).toEqual([])
+})
+
 test('cluster health names the command that goes on after two replicas were repaired', {
   tags: 'system',
 }, async () => {

@@ -6,6 +6,7 @@
  */
 import type { Command } from 'commander'
 import { ElectionType, electLeaders } from '../../../client/admin/elections.ts'
+import { findMoving, targetOf } from '../../../client/admin/reassignments.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { inOrder, keyOf, type TopicPartition } from '../../../client/topic-partition.ts'
 import { isOnEveryBroker } from '../../../services/catalogue.ts'
@@ -65,6 +66,8 @@ interface StuckPartition extends TopicPartition {
   readonly lost: readonly number[]
   /** Whether any of these brokers can be reached. */
   readonly isReached: boolean
+  /** The number of replicas that it shall have. */
+  readonly factor: number
 }
 
 const NO_COPY =
@@ -75,7 +78,9 @@ async function recover(client: KafkaClient, terminal: Terminal, options: Recover
   const recoverable = stuck.filter(({ isReached }) => isReached || options.empty)
   const print = (recovered: readonly TopicPartition[], lines: readonly string[]) => {
     const done = new Set(recovered.map(keyOf))
-    const value = stuck.map(({ isReached: _, ...one }) => ({ ...one, recovered: done.has(keyOf(one)) }))
+    const value = stuck.map(({ topic, partition, left, lost }) => {
+      return { topic, partition, left, lost, recovered: done.has(keyOf({ topic, partition })) }
+    })
     return printResult(terminal, options, value, () => lines)
   }
   if (stuck.length === 0) return print([], ['Every partition has a leader, or enough brokers to elect one.'])
@@ -113,9 +118,8 @@ async function recover(client: KafkaClient, terminal: Terminal, options: Recover
  */
 function balanceLines(recovered: readonly StuckPartition[]): string[] {
   const counts = new Map<string, number>()
-  for (const { topic, left, lost } of recovered)
-    if (!isOnEveryBroker(topic))
-      counts.set(topic, Math.max(counts.get(topic) ?? 0, left.length + lost.length))
+  for (const { topic, factor } of recovered)
+    if (!isOnEveryBroker(topic)) counts.set(topic, Math.max(counts.get(topic) ?? 0, factor))
   const byCount = Map.groupBy(counts.keys(), topic => counts.get(topic)!)
   byCount.delete(1)
   const commands = Array.from(
@@ -138,13 +142,18 @@ async function findStuck(client: KafkaClient): Promise<StuckPartition[]> {
   const nodes = await seeNodes(client, topics)
   const reached = new Set(nodes.flatMap(({ nodeId, isReached }) => (isReached ? [nodeId] : [])))
   const isReached = (id: number) => reached.has(id)
+  const moving = new Map((await findMoving(client)).map(one => [keyOf(one), targetOf(one)]))
   const stuck = topics.flatMap(({ name: topic, partitions }) =>
     partitions.flatMap((view): StuckPartition[] => {
-      if (!lacksMajority(view, isReached)) return []
-      const { partition, replicas } = view
+      const { partition, leader, replicas } = view
       const left = votersLeft(view, isReached)
       const lost = replicas.filter(id => !left.includes(id))
-      return [{ topic, partition, left, lost, isReached: replicas.some(isReached) }]
+      const target = moving.get(keyOf({ topic, partition }))
+      // Only the controller knows which replicas of a moving partition vote. It leaves a majority alone.
+      const mayLackMajority = target ? leader < 0 && lost.length > 0 : lacksMajority(view, isReached)
+      if (!mayLackMajority) return []
+      const factor = (target ?? replicas).length
+      return [{ topic, partition, left, lost, isReached: replicas.some(isReached), factor }]
     }),
   )
   return inOrder(stuck)
