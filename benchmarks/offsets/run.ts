@@ -67,7 +67,10 @@ async function measureStart(broker: Broker, hasGroups: boolean): Promise<Start> 
   }
   await broker.start()
   const deadline = performance.now() + LOADED_MS_MAX
-  while (hasGroups && (await loads()).length === 0 && performance.now() < deadline) await setTimeout(100)
+  while (hasGroups && (await loads()).length === 0) {
+    if (performance.now() > deadline) throw new Error(`${logFile} does not say that the groups are loaded`)
+    await setTimeout(100)
+  }
   await setTimeout(2_000)
   const status = await readFile(`/proc/${broker.pids[0]}/status`, 'utf8')
   const residentMiB = Number(/VmRSS:\s+(\d+)/.exec(status)![1]) / 1_024
@@ -78,7 +81,9 @@ function prepare(engine: Engine, folder: string): Promise<Broker> {
   // After kill -9, the starting broker reads the journal into memory. The journal is kept small here, so that
   // it hardly adds to the measured memory.
   const settings = { 'loggerhead.offsets.engine': engine, 'loggerhead.journal.bytes': '4194304' }
-  return prepareBroker(engine, { kind: 'loggerhead', settings, flags: ['--json'] }, folder)
+  // A broker logs a quick load of its groups only at the level debug.
+  const flags = ['--json', '--log-level', 'debug']
+  return prepareBroker(engine, { kind: 'loggerhead', settings, flags }, folder)
 }
 
 async function measureStarts(broker: Broker, groups: number) {
