@@ -38,15 +38,18 @@ export const floods: Record<string, (stage: Stage, node: ClusterNode, name: stri
       `POST /events/v1/topics/${FLOODED_TOPIC}`,
       { text: String(bytesOf(number)) },
     ]),
-  // This port has no HTTP/2, so each request that is under way has a connection.
+  // This port has no HTTP/2, so each request that is under way has a connection. The port closes old ones to
+  // make room, and `fetch` shares them with the test's own requests. So none may outlive the flood.
   'the console': async (_, { httpPort }) => {
     const paths = consolePaths(FLOODED_TOPIC)
+    const closing = new AbortController()
     const send = async (number: number) => {
-      const response = await fetch(`http://${host}:${httpPort}${paths[number % paths.length]}`)
+      const url = `http://${host}:${httpPort}${paths[number % paths.length]}`
+      const response = await fetch(url, { signal: closing.signal })
       const body = await response.text()
       if (!response.ok) throw new Error(`${response.status} ${body}`)
     }
-    return { send, close() {} }
+    return { send, close: () => closing.abort() }
   },
   'the key-value store': async (stage, node, name) =>
     overHttp(stage, node, node.storePort!, number => {

@@ -44,7 +44,7 @@ export async function starvation(isLong: boolean, report: Report): Promise<void>
       const names = Array.from({ length: isLong ? 100 : 8 }, (_, number) => `flood${at}x${number}`)
       const flooders = await Array.fromAsync(names, name => open(stage, node, name))
       // The first request may create a topic, which elects its first leader.
-      await Promise.all(flooders.map(flooder => flooder.send(0)))
+      for (const flooder of flooders) await flooder.send(0)
       const polite = await PoliteClient.start({ port: node.port, topic: `polite-${at}`, perSecond: 100 })
       const problems = await watchFlood(nodes, node, polite, () => flood(flooders, isLong ? 20_000 : 2_000))
       report.judge(`a flood of ${service} causes no election, and starves no client of Kafka`, problems)
