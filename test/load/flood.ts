@@ -96,7 +96,8 @@ class Flood {
     const isOutside = this.#outside !== undefined && index % OUTSIDE_EVERY === 0
     const socket = connect({
       port: this.#port,
-      host: isOutside ? this.#outside! : '127.0.0.1',
+      host: '127.0.0.1',
+      ...(isOutside && { localAddress: this.#outside }),
       noDelay: true,
     })
     this.#openMax = Math.max(this.#openMax, ++this.#open)
