@@ -116,17 +116,27 @@ test.each(['crash', 'stop'])(
   },
 )
 
-test('a checkpoint of 400 logs slows appends down, and does not let them fill the journal and wait', async () => {
+/**
+ * Appends to many logs in turn, while each sync of a log takes `syncMs`. Returns the longest time of an
+ * append, and the largest number of these syncs that ran at once.
+ */
+async function appendBesideCheckpoints(logCount: number, syncMs: number, appendMs: number) {
   const one = await openOneLog()
   const { disk, clock, directory } = one
   const logs = [one.log]
-  for (let partition = 1; partition < 400; partition++) {
+  for (let partition = 1; partition < logCount; partition++) {
     const identity = { ...one.log.identity, partition }
     logs.push(await directory.openLog(identity, 'events', one.log.settings))
     await directory.beginTerm(logs[partition]!)
   }
-  disk.fail({ on: 'sync', path: 'events-', times: Infinity, wait: () => pause(clock, 5) })
-  disk.fail({ on: 'write', path: 'journal', times: Infinity, wait: () => pause(clock, 1) })
+  let [syncs, syncsMax] = [0, 0]
+  const sync = async () => {
+    syncsMax = Math.max(syncsMax, ++syncs)
+    await pause(clock, syncMs)
+    syncs--
+  }
+  disk.fail({ on: 'sync', path: 'events-', times: Infinity, wait: sync })
+  disk.fail({ on: 'write', path: 'journal', times: Infinity, wait: () => pause(clock, appendMs) })
   const waitsMs: number[] = []
   const produce = async () => {
     // These appends fill the journal of 1 MiB twice.
@@ -140,5 +150,17 @@ test('a checkpoint of 400 logs slows appends down, and does not let them fill th
   const producing = produce()
   while (waitsMs.length < 2_000) await clock.advance(100)
   await producing
-  expect(Math.max(...waitsMs)).toBeLessThan(50)
+  return { waitMsMax: Math.max(...waitsMs), syncsMax }
+}
+
+test('a checkpoint of 400 logs slows appends down, and does not let them fill the journal and wait', async () => {
+  expect((await appendBesideCheckpoints(400, 5, 1)).waitMsMax).toBeLessThan(50)
+})
+
+test('a slow checkpoint speeds up before the journal is full', async () => {
+  expect((await appendBesideCheckpoints(60, 100, 4)).waitMsMax).toBeLessThan(50)
+})
+
+test('a checkpoint that keeps up with the appends syncs only four logs at once', async () => {
+  expect((await appendBesideCheckpoints(100, 1, 4)).syncsMax).toBe(4)
 })

@@ -13,7 +13,7 @@
  */
 import { type Disk, replaceFile } from '../../base/disk.ts'
 import type { Logger } from '../../base/logger.ts'
-import { forEachConcurrently } from '../../base/semaphore.ts'
+import { forEachConcurrently, Semaphore } from '../../base/semaphore.ts'
 import type { Journal } from '../journal/journal.ts'
 import { formatOffsetCheckpoint } from '../log/checkpoint-file.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
@@ -27,10 +27,11 @@ const LOGS_AT_ONCE = 4
 /**
  * Number of logs that an urgent checkpoint processes at the same time. A checkpoint is urgent if the
  * directory is being closed, if `DIRECT_BYTES_BETWEEN` bytes were written directly to segments, or if it has
- * `URGENT_LOGS_MIN` logs.
+ * `URGENT_LOGS_MIN` logs. It becomes urgent when appends fill the journal faster than it advances.
  *
  * Each log takes about a dozen small steps, and each step waits for the large writes that are in progress.
- * With only 4 logs at the same time, a checkpoint of 100 logs took longer than writing the data itself.
+ * With only 4 logs at the same time, a checkpoint of 100 logs took longer than writing the data itself. Each
+ * step also takes a turn of the event loop, and turns are long during a flood.
  */
 const LOGS_AT_ONCE_URGENT = 32
 const URGENT_LOGS_MIN = 1_000
@@ -187,15 +188,7 @@ export class CheckpointWriter {
     const isUrgent = isClean || this.#directBytes >= DIRECT_BYTES_BETWEEN || logs.length >= URGENT_LOGS_MIN
     this.#directBytes = 0
     const obsolete: Snapshot[] = []
-    const failures: Error[] = []
-    // Waits for all logs even if one fails. Otherwise, the other logs could still change their catalogue
-    // entries while the next checkpoint is written.
-    const noteLogDone = this.#paceAppends(logs.length)
-    await forEachConcurrently(isUrgent ? LOGS_AT_ONCE_URGENT : LOGS_AT_ONCE, logs, async log => {
-      await this.#checkpointLog(log, obsolete, isClean).catch(error => void failures.push(error))
-      noteLogDone()
-    })
-    if (failures[0]) throw failures[0]
+    await this.#forEachLog(logs, isUrgent, log => this.#checkpointLog(log, obsolete, isClean))
     await writeCheckpoint(this.#disk, this.#root, {
       sequence,
       isClean,
@@ -213,11 +206,35 @@ export class CheckpointWriter {
   }
 
   /**
-   * Lets appends fill the journal only as fast as this checkpoint advances. Otherwise they would fill it
-   * early, and then wait for seconds. Returns a function that the checkpoint calls after each log.
+   * Runs `work` for all logs even if one fails. Otherwise, the other logs could still change their catalogue
+   * entries while the next checkpoint is written.
    */
-  #paceAppends(logCount: number): () => void {
-    if (logCount < PACED_LOGS_MIN) return () => {}
+  async #forEachLog(
+    logs: readonly PartitionLog[],
+    isUrgent: boolean,
+    work: (log: PartitionLog) => Promise<void>,
+  ): Promise<void> {
+    const slots = new Semaphore(LOGS_AT_ONCE_URGENT)
+    let withheld = isUrgent ? 0 : LOGS_AT_ONCE_URGENT - LOGS_AT_ONCE
+    slots.tryAcquire(withheld)
+    const advance = this.#paceAppends(logs.length)
+    const failures: Error[] = []
+    await forEachConcurrently(LOGS_AT_ONCE_URGENT, logs, async log => {
+      await slots.run(() => work(log)).catch(error => void failures.push(error))
+      const { isBehind } = advance()
+      if (!isBehind) return
+      slots.release(withheld)
+      withheld = 0
+    })
+    if (failures[0]) throw failures[0]
+  }
+
+  /**
+   * Lets appends fill the journal only as fast as this checkpoint advances. Otherwise they would fill it
+   * early, and then wait for seconds. Returns a function that the checkpoint calls after each log. That
+   * says whether the appends have used up their share.
+   */
+  #paceAppends(logCount: number): () => { isBehind: boolean } {
     const { freeBytes, capacityBytes } = this.#journal
     // This checkpoint frees only older frames. The other half is for the appends during the next one.
     const budget = Math.min(freeBytes, capacityBytes / 2)
@@ -225,7 +242,9 @@ export class CheckpointWriter {
     const advance = () => {
       // An eighth is free for a burst, and another one remains while the checkpoint file is written.
       const share = 1 / 8 + (3 / 4) * (done++ / logCount)
-      this.#journal.reserve(done > logCount ? 0 : freeBytes - budget * share)
+      const reserved = done > logCount ? 0 : freeBytes - budget * share
+      if (logCount >= PACED_LOGS_MIN) this.#journal.reserve(reserved)
+      return { isBehind: this.#journal.freeBytes <= reserved }
     }
     advance()
     return advance
