@@ -6,13 +6,21 @@
  * number. Here, each caller goes on in a task of its own. The clock then includes the promises of the callers
  * before it.
  *
+ * Most work of a request may come later, after a read or a sync. So the share shrinks while turns are too
+ * long, and grows again slowly (AIMD, as in RFC 5681).
+ *
  * Invariant: callers go on in the order of their calls.
  */
 import { type Clock, TurnBudget } from './clock.ts'
 import { Queue } from './queue.ts'
 
 /** Time of a turn for the callers that have waited. */
-const TURN_MS = 5
+const SHARE_MS_MAX = 5
+const SHARE_STEP_MS = 0.25
+/** A turn that takes longer halves the share. */
+const TURN_MS_MAX = 20
+/** Part of a long turn that the share keeps, because others may have made the turn long. */
+const SHARE_RATIO_MIN = 1 / 20
 const TASKS_MAX = 256
 /** Largest number of callers that go on at once before any of their promises has run. */
 const BURST_MAX = 8
@@ -21,6 +29,7 @@ export class TurnQueue {
   readonly #clock: Clock
   readonly #budget: TurnBudget
   readonly #waiting = new Queue<() => void>()
+  #shareMs = SHARE_MS_MAX
   #burst = 0
   #isScheduled = false
 
@@ -54,12 +63,20 @@ export class TurnQueue {
     const clock = this.#clock
     let endMs: number | undefined
     const admit = () => {
-      endMs ??= clock.mono() + TURN_MS
+      endMs ??= clock.mono() + this.#shareMs
       if (clock.mono() < endMs) this.#waiting.shift()!()
     }
     this.#isScheduled = this.#waiting.length > 0
     if (!this.#isScheduled) return
     for (let count = Math.min(this.#waiting.length, TASKS_MAX); count > 0; count--) clock.soon(admit)
-    clock.soon(() => this.#schedule())
+    const beganMs = clock.mono()
+    clock.soon(() => {
+      this.#shareMs = Math.min(SHARE_MS_MAX, nextShareMs(this.#shareMs, clock.mono() - beganMs))
+      this.#schedule()
+    })
   }
+}
+
+function nextShareMs(shareMs: number, turnMs: number): number {
+  return turnMs > TURN_MS_MAX ? Math.max(shareMs / 2, turnMs * SHARE_RATIO_MIN) : shareMs + SHARE_STEP_MS
 }
