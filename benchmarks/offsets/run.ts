@@ -18,7 +18,7 @@ import { installPeers, peerVersions } from '../engines/peers.ts'
 import { mustText, spread } from '../figure-text.ts'
 import { type Finding, ratios, verdict } from '../finding.ts'
 import { installPackage } from '../install.ts'
-import { buildLoad } from '../load.ts'
+import { buildLoad, load } from '../load.ts'
 import { hostFacts, settleDisk } from '../machine.ts'
 import { Committer, type Rates } from './committer.ts'
 import { commitMany } from './many-offsets.ts'
@@ -72,8 +72,7 @@ async function measureStart(broker: Broker, hasGroups: boolean): Promise<Start> 
     await setTimeout(100)
   }
   await setTimeout(2_000)
-  const status = await readFile(`/proc/${broker.pids[0]}/status`, 'utf8')
-  const residentMiB = Number(/VmRSS:\s+(\d+)/.exec(status)![1]) / 1_024
+  const residentMiB = (await load('usage', broker)).residentBytes / 2 ** 20
   return { readyMs: Math.max(0, ...(await loads())), residentMiB }
 }
 
