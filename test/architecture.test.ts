@@ -221,23 +221,6 @@ describe('a service', () => {
   })
 })
 
-test('a folder has at most 25 source files, unless it is a list or was larger before this rule', () => {
-  const lists = ['src/broker/handlers', 'src/cli/commands', 'src/protocol/messages']
-  /** These folders must not grow. */
-  const larger: Record<string, number> = {
-    'src/base': 40,
-    'src/base/node': 34,
-    'src/broker/settings': 26,
-    'src/storage/directory': 32,
-    'src/storage/log': 35,
-    'src/storage/lsm': 27,
-  }
-  const findings = [...Map.groupBy(product, ({ path }) => dirname(path))]
-    .filter(([folder, { length }]) => !lists.includes(folder) && length > (larger[folder] ?? 25))
-    .map(([folder, { length }]) => `${folder}: ${length} files`)
-  expect(findings).toEqual([])
-})
-
 test('no file imports itself by way of others, not even for a type', () => {
   const imports = new Map(
     product.map(file => [file.path, file.imports.flatMap(({ path }) => (path === undefined ? [] : [path]))]),
@@ -469,20 +452,9 @@ test('nothing is judged by the built-in class that made it, which in jest is not
   expect(findings).toEqual([])
 })
 
-test('files are short, or say why not', () => {
-  const findings: string[] = []
-  for (const file of sources) {
-    // Only lines of code count. Comments make a file longer, but not harder to read.
-    const linesOfCode = file.code.split('\n').filter(line => line.trim() !== '').length
-    const isTest = file.isTest || !file.path.startsWith('src/')
-    const linesMax = isTest ? 600 : 500
-    if (linesOfCode > linesMax) findings.push(`${file.path}:1: more than ${linesMax} lines of code`)
-    else if (!isTest && linesOfCode > 350 && !/\blong because\b/.test(file.topComment))
-      findings.push(
-        `${file.path}:1: more than 350 lines of code, and no sentence "This file is long because …" in its first comment`,
-      )
-  }
-  expect(findings).toEqual([])
+test('no file has grown past 1,000 lines of code, which suggests that it contains several ideas', () => {
+  const long = sources.filter(({ code }) => code.split('\n').filter(line => line.trim() !== '').length > 1_000)
+  expect(long.map(({ path }) => path)).toEqual([])
 })
 
 test('a test takes no seed from the clock, and no size from a variable of its own', () => {

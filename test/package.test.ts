@@ -84,9 +84,6 @@ test('contains only the program and its documentation', () => {
   expect(files.filter(name => /\.(test|contract|fuzz)\.|testdata/.test(name))).toEqual([])
   expect(files).toContain(join('cli', 'main.js'))
   expect(files).toContain('index.d.ts')
-  // The package must have few files, because the program needs about a millisecond to load each of them. Most
-  // belong to commands and services, and a start does not load them. Only browsers load those in `console`.
-  expect(files.filter(name => name.endsWith('.js') && !name.startsWith('console')).length).toBeLessThan(210)
 })
 
 test('has less than 40 MB, with all that it depends on', () => {

@@ -12,8 +12,6 @@
  * If a stage fails, everything that was started before is closed. Parts are closed in the reverse order of
  * their start: the broker stops accepting connections, answers the requests in progress, syncs all files, and
  * releases the locks.
- *
- * This file is long because it connects all parts of the broker.
  */
 import { BufferPool } from '../base/buffer-pool.ts'
 import { nextTurn, TurnBudget } from '../base/clock.ts'

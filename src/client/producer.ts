@@ -10,8 +10,7 @@
  *
  * A producer is used in one of two ways. With `send`, the first error that is not retried is final: `send`
  * and `flush` throw it from then on. With `submit`, independent callers share batches, and an error fails
- * only the records that it concerns. The file is long because both ways share the queues, the sequences and
- * the retries.
+ * only the records that it concerns.
  */
 import { Queue as Fifo } from '../base/queue.ts'
 import type { CompressionName } from '../protocol/compression.ts'

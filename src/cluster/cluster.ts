@@ -6,8 +6,6 @@
  * node, the others on all.
  *
  * A node with others has a `Quorum`, which connects them. A node alone has none, and needs no messages.
- *
- * This file is long because it creates and connects all parts of a node.
  */
 import { Subscribers } from '../base/subscribers.ts'
 import { DataFolderError } from '../storage/directory/data-folder.ts'

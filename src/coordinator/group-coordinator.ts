@@ -7,8 +7,6 @@
  *
  * In the classic protocol, one client of each group assigns the partitions. In consumer groups (KIP-848),
  * share groups (KIP-932) and streams groups (KIP-1071), the coordinator does.
- *
- * This file is long because all methods use the same checks, and report errors in the same form.
  */
 import { type Clock, pause, type Timer, TurnBudget } from '../base/clock.ts'
 import type { Random } from '../base/random.ts'

@@ -6,8 +6,6 @@
  * - After that, the broker's code waits forever: no timer runs, and no operation of the disk or the network
  *   ends. So the broker can neither do anything nor report an error, and the garbage collector frees it.
  * - Between `freeze` and `resume`, the broker notices nothing, as after SIGSTOP. Its connections stay open.
- *
- * This file is long because it wraps every interface of the world.
  */
 import type { DnsRecords } from '../base/certificates/dns-records.ts'
 import type { Clock, Timer } from '../base/clock.ts'

@@ -16,8 +16,6 @@
  *   when bytes arrive. Otherwise, unfinished requests could block each other.
  * - A lack of memory never stops the reading, because the frames that free memory would wait too. The client
  *   is told to make fewer calls at once. Calls that are under way already are refused, and it repeats them.
- *
- * This file is long because each kind of frame changes the same streams, windows and counts of work.
  */
 import type { Clock } from '../clock.ts'
 import type { MemoryAccount } from '../memory-pool.ts'

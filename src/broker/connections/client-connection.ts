@@ -20,8 +20,6 @@
  *   closeFor      the client is idle, sends too slowly, or does not read its responses (`connection-watch`)
  *   end           the broker closes: requests that have started are answered, others are dropped
  *   closed        the socket is closed: everything that the connection holds is released
- *
- * This file is long because all these steps change the same queue of requests.
  */
 import { AssertionError } from '../../base/assert.ts'
 import type { BufferPool, BufferRef } from '../../base/buffer-pool.ts'

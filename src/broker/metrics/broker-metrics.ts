@@ -4,8 +4,6 @@
  * Each limit has a metric for its current usage, and one that counts what was refused because of the limit.
  * If the limit is a setting or a constant, its value is also a metric, with the suffix `_max`. Alert rules
  * can then refer to the value instead of repeating it.
- *
- * This file is long because each metric comes with its description.
  */
 import type { BufferPool } from '../../base/buffer-pool.ts'
 import type { Clock } from '../../base/clock.ts'

@@ -5,7 +5,6 @@
  *
  * All names and most defaults are the same as in Kafka. If a default differs, `kafka:` contains Kafka's
  * default. When a setting from `ignored-settings.ts` gets an effect, it must move here and needs a `doc`.
- * This file is long because Kafka has many settings.
  */
 import { assert } from '../../base/assert.ts'
 import { authorizerSettings } from './authorizer-settings.ts'

@@ -6,8 +6,6 @@
  * The text and the source of each setting are kept. If there are several problems, one error reports all of
  * them, each with the setting, its value, its source and the allowed values. This file reads no files or
  * environment variables itself, but gets their contents from the caller.
- *
- * This file is long because it also checks whether the settings fit together.
  */
 import { suggestion } from '../../base/did-you-mean.ts'
 import {

@@ -1,7 +1,5 @@
 /**
  * Defines the settings that only Loggerhead has. Their names begin with `loggerhead.`.
- *
- * This file is long because it is one table.
  */
 import { certificateSettings } from './security/certificate-settings.ts'
 import { usersSetting } from './security/user-list.ts'

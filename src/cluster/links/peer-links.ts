@@ -17,8 +17,6 @@
  * - `connected` is called whenever frames that were sent to the broker before may have been lost.
  * - What `connected` sends first is the first frame that `received` gets from that connection.
  * - No frame of an older connection reaches `received` after one of a newer connection.
- *
- * This file is long because both connections with a broker decide together whether it is alive.
  */
 import { AssertionError } from '../../base/assert.ts'
 import type { BufferPool, BufferRef } from '../../base/buffer-pool.ts'

@@ -3,8 +3,6 @@
  *
  * It opens the links, lets the replicas of this broker talk to those of others, founds the cluster or joins
  * it, and carries the calls between brokers. The controller is the broker that leads the metadata log.
- *
- * This file is long because every frame of another broker arrives here.
  */
 import type { BufferPool, BufferRef } from '../../base/buffer-pool.ts'
 import type { Clock, Timer } from '../../base/clock.ts'

@@ -5,8 +5,6 @@
  * The partition's `Replica` knows who leads, and which records are committed. Code that uses this class does
  * not know how many replicas there are.
  *
- * This file is long because producers, coordinators and consumers all pass through it.
- *
  * Invariants:
  * - Batches are appended in the order in which they arrive, even if another thread validates some of them.
  * - Clients read only below the high watermark.

@@ -9,8 +9,6 @@
  * therefore run one after another. This ensures that no partition is opened twice, and that a topic is never
  * served if it is deleted while it is being opened. The operations are queued by topic name and not by topic
  * id, because a deleted topic and a new topic with the same name use the same folders.
- *
- * This file is long because opening, replacing and removing a partition all share this queue.
  */
 import { ownCopyOf } from '../../base/buffer-pool.ts'
 import type { Clock } from '../../base/clock.ts'

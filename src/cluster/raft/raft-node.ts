@@ -23,9 +23,8 @@
  * - A candidate leads only if it still has the log for which it has asked for votes.
  * - Committed records are never truncated.
  *
- * This file is long because every event may change the term, and with it all other state. The parts that can
- * be understood alone have their own files: who may win (`election`), what a leader knows about its followers
- * (`leadership`, `progress`), and where two logs differ (`log-matching`).
+ * The parts that can be understood alone have their own files: who may win (`election`), what a leader knows
+ * about its followers (`leadership`, `progress`), and where two logs differ (`log-matching`).
  */
 import { AssertionError, assert } from '../../base/assert.ts'
 import { Election, isUpToDate } from './election.ts'

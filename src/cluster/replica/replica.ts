@@ -13,8 +13,7 @@
  *   from the log, events wait.
  * - When a leader resigns, its producers and its coordinator hear of that first. Only then may records go.
  *
- * This file is long because every event goes through the group, and may change the log and who serves
- * clients. `followers.ts` has what a leader does for its followers.
+ * `followers.ts` has what a leader does for its followers.
  *
  * A replica without others has no network: its records are committed in the step in which they land.
  */

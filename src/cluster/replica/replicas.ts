@@ -7,8 +7,6 @@
  * - Tells the other brokers which groups this one leads.
  *
  * Invariant: a replica leads only while the brokers of a majority of its voters can be reached.
- *
- * This file is long because every message of every group passes through it, in both directions.
  */
 import type { BufferRef } from '../../base/buffer-pool.ts'
 import { type Clock, pause, type Timer } from '../../base/clock.ts'

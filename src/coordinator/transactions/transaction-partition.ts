@@ -9,8 +9,6 @@
  * Invariants:
  * - While markers are on their way, only the task that writes them changes the state.
  * - Of the ids without an open transaction and without a request, only the last ones are in memory.
- *
- * This file is long because all changes of a transaction share its turns, its timeout and its markers.
  */
 import { type Clock, pause, withinTime } from '../../base/clock.ts'
 import type { AgeOf } from '../../base/retention-clock.ts'

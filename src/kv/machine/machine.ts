@@ -13,8 +13,6 @@
  *   part.
  * - Every command that `checkTxn` accepts can be applied, and everything that is written can be read.
  * - An engine without a position has no state, or an unfinished copy of one. Its entries count for nothing.
- *
- * This file is long because the rules of a batch and of its parts hold for every kind of command.
  */
 import type { CorruptionError } from '../../base/disk.ts'
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'

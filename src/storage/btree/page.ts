@@ -23,8 +23,6 @@
  * Hot path: every read and write of the tree searches several pages. That is why a key is passed as a range
  * of a buffer (`key`, `start`, `end`), and fields are read at fixed positions instead of being decoded into
  * objects. The binary search first compares the heads in the slots, so it rarely has to read a cell.
- *
- * This file is long because all of its code depends on the layout of a page.
  */
 import { assert } from '../../base/assert.ts'
 import type { Cell } from './cell.ts'

@@ -12,9 +12,6 @@
  * if the metadata has recorded that it no longer belongs here: its topic was deleted, or it has moved to
  * another directory. A replica that the metadata does not know is kept, but nobody can use it. If a new topic
  * gets the same name, the folder of the unknown replica is renamed.
- *
- * This file is long because adding or removing a replica changes the catalogue, the map of logs and the
- * folders together.
  */
 import type { BufferPool } from '../../base/buffer-pool.ts'
 import type { Clock, Timer } from '../../base/clock.ts'

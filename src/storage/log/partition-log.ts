@@ -17,8 +17,6 @@
  * - Only this class changes the state of a log. The folders `compaction` and `producers`, and the files that
  *   work on whole directories, ask it to.
  *
- * This file is long because retention, compaction, replication and clients all need the same state.
- *
  * `LogWriter` writes the appends, and `truncation` removes them. The owner of the log decides what is
  * committed. For a log without other replicas, that is everything that has landed.
  */

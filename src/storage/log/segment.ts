@@ -8,8 +8,6 @@
  * - A sealed segment gets no more appends. Its indexes are loaded when they are first needed. If an index
  *   file is missing or wrong, both indexes are rebuilt from the batches.
  * - If damage prevents this, the segment has no index files and no timestamps until it is patched.
- *
- * This file is long because the segment's size, indexes and timestamps change together.
  */
 import type { BufferRef } from '../../base/buffer-pool.ts'
 import { CorruptionError, type Disk, readIfExists, removeIfExists } from '../../base/disk.ts'

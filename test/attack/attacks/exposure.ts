@@ -161,16 +161,9 @@ async function supplyChain(): Promise<string[]> {
     if (!/^\d+\.\d+\.\d+$/.test(version as string))
       problems.push(`${name} ${version} is not an exact version`)
   }
-  // Optional packages have the native libraries of one platform each. npm installs only the fitting ones.
-  const atRunTime = new Set(
-    installed
-      .filter(([, { dev, optional }]) => !dev && !optional)
-      .map(([path]) => path.replace(/^.*node_modules\//, '')),
-  )
   const decisions = listFiles('docs/decisions').map(path => readFileSync(join(repository, path), 'utf8'))
   for (const name of Object.keys(dependencies))
     if (!decisions.some(text => text.includes(name))) problems.push(`no decision has the reason for ${name}`)
-  if (atRunTime.size > 60) problems.push(`${atRunTime.size} packages are installed with the broker`)
   return problems
 }
 

@@ -17,9 +17,8 @@
  * - Each waiting request is answered exactly once.
  * - A rebalance ends within the rebalance timeout if at least one member joins.
  *
- * This file is long because every transition uses the same dozen fields. The following parts are in other
- * files: the members (`membership`), the checks before a join (`admission`), the initial delay
- * (`initialDelay`) and the stored form (`group-record`).
+ * The following parts are in other files: the members (`membership`), the checks before a join (`admission`),
+ * the initial delay (`initialDelay`) and the stored form (`group-record`).
  */
 import { assert } from '../../../base/assert.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'

@@ -15,8 +15,7 @@
  * - The target's epoch is at most the group epoch, and a member's epoch at most the target's.
  * - A heartbeat that changes nothing writes nothing, and its cost does not grow with the group.
  *
- * This file is long because each change of a member must reach its records, the epoch and the deadlines. The
- * parts that stand alone are `members`, `reconcile`, `pace` and `record-format`.
+ * The parts that stand alone are `members`, `reconcile`, `pace` and `record-format`.
  */
 import { isDeepStrictEqual } from 'node:util'
 import type { Clock } from '../../../base/clock.ts'

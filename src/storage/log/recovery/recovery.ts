@@ -20,8 +20,6 @@
  * state of the producers.
  *
  * Messages in a format that this program cannot read are never truncated.
- *
- * This file is long because each step of recovery needs the results of the earlier steps.
  */
 import { CorruptionError, hasCode } from '../../../base/disk.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
