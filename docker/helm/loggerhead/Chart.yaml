@@ -2,7 +2,7 @@ apiVersion: v2
 name: loggerhead
 description: A cluster of Loggerhead, a Kafka broker for people who build on Node
 type: application
-version: 1.0.0
-appVersion: 1.0.0
+version: 1.0.0-rc.1
+appVersion: 1.0.0-rc.1
 # Since 1.28, a StatefulSet can count its pods from 1, and puts the number in a label.
 kubeVersion: ">=1.28.0-0"
