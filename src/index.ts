@@ -140,7 +140,7 @@ async function openWorld({
   const { nodeWorld } = await import('./base/node/node-world.ts')
   const world = { ...nodeWorld(), logger: await openLogger(logLevel) }
   if (dataDir !== undefined) return world
-  const { MemoryDisk } = await import('./base/memory-disk.ts')
+  const { MemoryDisk } = await import('./base/memory/memory-disk.ts')
   return { ...world, disk: new MemoryDisk({ folders: ['/data'], crashable: false }) }
 }
 

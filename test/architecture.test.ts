@@ -205,7 +205,7 @@ describe('a service', () => {
       'broker/internal-topics/shared-log',
       'broker/kv/kv-node',
       'broker/metrics/health',
-      'broker/settings/topics/schema-settings',
+      'broker/settings/schema-settings',
       'broker/settings/setting',
       'cluster/metadata/feature-level',
       'cluster/partitions/replicated-log',
@@ -453,7 +453,9 @@ test('nothing is judged by the built-in class that made it, which in jest is not
 })
 
 test('no file has grown past 1,000 lines of code, which suggests that it contains several ideas', () => {
-  const long = sources.filter(({ code }) => code.split('\n').filter(line => line.trim() !== '').length > 1_000)
+  const long = sources.filter(
+    ({ code }) => code.split('\n').filter(line => line.trim() !== '').length > 1_000,
+  )
   expect(long.map(({ path }) => path)).toEqual([])
 })
 

@@ -149,11 +149,11 @@ test('fixed limits have the values of the source', () => {
       'LIST_BYTES_MAX = 16 << 20',
     ],
     'memory for large responses of the key-value store with HTTP/1.1': [
-      'src/base/node/http1-server.ts',
+      'src/base/node/http/http1-server.ts',
       'partsBytes: 64 << 20',
     ],
     'bodies of all HTTP/1.1 requests to the key-value store that are under way': [
-      'src/base/node/http1-server.ts',
+      'src/base/node/http/http1-server.ts',
       'bodiesBytesMax: 64 << 20',
     ],
     'changes that wait for one watch': ['src/kv/server/watcher.ts', 'PENDING_BYTES_MAX = 4 << 20'],
@@ -171,7 +171,7 @@ test('fixed limits have the values of the source', () => {
       'ANSWERS_MAX = 10_000',
     ],
     'connections with HTTP/1.1 to the key-value store, or to another service': [
-      'src/base/http.ts',
+      'src/base/http/http.ts',
       'HTTP1_CONNECTIONS_MAX = 1_000',
     ],
     'time until a client of the key-value store with gRPC has made its first call': [

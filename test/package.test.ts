@@ -176,7 +176,7 @@ test('runs by the name of the package', () => {
     env,
     encoding: 'utf8',
   })
-  expect(version).toMatch(/^loggerhead \d+\.\d+\.\d+ /)
+  expect(version).toMatch(/^loggerhead \d+\.\d+\.\d+(?:-rc\.\d+)? /)
 })
 
 const ANY_PORTS = ['kv', 'schemas'].map(name => `--set=loggerhead.${name}.listeners=http://localhost:0`)

@@ -1,7 +1,7 @@
 /** Compares the table of what a reset does with the broker's own lists, the reference, and a real broker. */
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { MemoryDisk } from '../src/base/memory-disk.ts'
+import { MemoryDisk } from '../src/base/memory/memory-disk.ts'
 import { BROKER_TOPICS } from '../src/broker/internal-topics/broker-topics.ts'
 import { ConfigResource } from '../src/cluster/metadata/metadata.ts'
 import { KEPT, STATE_KINDS } from '../src/embedded/reset/kinds.ts'

@@ -7,7 +7,7 @@
  */
 import { expect, test } from 'vitest'
 import { silentLogger } from '../src/base/logger.ts'
-import { MemoryDisk } from '../src/base/memory-disk.ts'
+import { MemoryDisk } from '../src/base/memory/memory-disk.ts'
 import { SeededRandom } from '../src/base/random.ts'
 import { RetentionClock } from '../src/base/retention-clock.ts'
 import { buildBatch, readRecords } from '../src/protocol/record.ts'

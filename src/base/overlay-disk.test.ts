@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { readWhole, replaceFile } from './disk.ts'
-import { MemoryDisk } from './memory-disk.ts'
+import { MemoryDisk } from './memory/memory-disk.ts'
 import { OverlayDisk } from './overlay-disk.ts'
 
 async function openLower() {

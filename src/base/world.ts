@@ -4,12 +4,12 @@ import type { Clock } from './clock.ts'
 import type { Disk } from './disk.ts'
 import type { ReadDocument } from './documents.ts'
 import type { HostProcess } from './host-process.ts'
-import type { HttpServer } from './http.ts'
+import type { HttpServer } from './http/http.ts'
 import type { Network } from './network.ts'
 import type { BucketOptions } from './objects/bucket.ts'
 import type { ObjectStore } from './objects/object-store.ts'
 import type { Random } from './random.ts'
-import type { Thread } from './threads/thread.ts'
+import type { Thread } from './thread.ts'
 
 export interface World {
   clock: Clock

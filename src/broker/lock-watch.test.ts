@@ -13,7 +13,7 @@ import {
 } from '../../test/support/live-broker.ts'
 import type { RawClient } from '../../test/support/raw-client.ts'
 import { LockedError } from '../base/disk.ts'
-import { MemoryDisk } from '../base/memory-disk.ts'
+import { MemoryDisk } from '../base/memory/memory-disk.ts'
 import { NodeClock } from '../base/node/node-clock.ts'
 import { NodeDisk } from '../base/node/node-disk.ts'
 import { createBroker } from '../index.ts'

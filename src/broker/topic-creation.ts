@@ -7,10 +7,10 @@ import { CreateTopics } from '../protocol/messages/create-topics.ts'
 import type { AnyApi, DecodedResponseOf } from '../protocol/schema.ts'
 import type { SettingsReader } from './settings/broker-settings.ts'
 import type { IgnoredSettings } from './settings/in-force.ts'
+import { requireEnforceable } from './settings/schema-settings.ts'
 import { isSourceSetting } from './settings/tiering/source-settings.ts'
 import { requireTierRules } from './settings/tiering/topic-rules.ts'
 import { parseTopicSettings, type TopicOverrides } from './settings/topic-settings.ts'
-import { requireEnforceable } from './settings/topics/schema-settings.ts'
 
 /** Sends a request of this broker to the controller, and returns the response. */
 export type AskController = (

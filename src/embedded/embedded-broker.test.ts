@@ -12,7 +12,7 @@ import {
 } from '../../test/support/live-broker.ts'
 import { commit, joinGroup } from '../../test/support/orders-group.ts'
 import { rawTransactions } from '../../test/support/raw-transactions.ts'
-import { MemoryDisk } from '../base/memory-disk.ts'
+import { MemoryDisk } from '../base/memory/memory-disk.ts'
 import { createBroker, type ReadOptions } from '../index.ts'
 import { ErrorCode } from '../protocol/errors.ts'
 import { AlterClientQuotas } from '../protocol/messages/alter-client-quotas.ts'

@@ -4,7 +4,7 @@
 import { afterEach, describe, expect, test } from 'vitest'
 import { temporaryFolder } from '../../test/support/live-broker.ts'
 import { silentLogger } from '../base/logger.ts'
-import { MemoryDisk } from '../base/memory-disk.ts'
+import { MemoryDisk } from '../base/memory/memory-disk.ts'
 import { nodeWorld } from '../base/node/node-world.ts'
 import { parseAddress } from '../client/address.ts'
 import { commitOffsets, fetchCommitted } from '../client/group-offsets.ts'

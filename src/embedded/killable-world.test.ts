@@ -2,7 +2,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { temporaryFolder } from '../../test/support/live-broker.ts'
 import { NameServer } from '../../test/support/name-server.ts'
 import { readIfExists } from '../base/disk.ts'
-import { MemoryDisk } from '../base/memory-disk.ts'
+import { MemoryDisk } from '../base/memory/memory-disk.ts'
 import { nodeWorld } from '../base/node/node-world.ts'
 import { KillableWorld } from './killable-world.ts'
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { type LogFields, silentLogger } from '../base/logger.ts'
-import { MemoryDisk } from '../base/memory-disk.ts'
+import { MemoryDisk } from '../base/memory/memory-disk.ts'
 import { nodeWorld } from '../base/node/node-world.ts'
 import { createBroker, createCluster } from '../index.ts'
 import { startEmbeddedBroker } from './embedded-broker.ts'

@@ -6,9 +6,9 @@
 import type { kafkaSettings } from '../broker/settings/broker-settings.ts'
 import type { plannedSettings, unneededSettings } from '../broker/settings/ignored-settings.ts'
 import type { loggerheadSettings } from '../broker/settings/loggerhead-settings.ts'
+import type { schemaSettings } from '../broker/settings/schema-settings.ts'
 import type { Setting } from '../broker/settings/setting.ts'
 import type { TopicSettingName, TopicValueOf } from '../broker/settings/topic-settings.ts'
-import type { schemaSettings } from '../broker/settings/topics/schema-settings.ts'
 import type { ServiceSettings } from '../services/catalogue.ts'
 
 type AllSettings = typeof kafkaSettings &

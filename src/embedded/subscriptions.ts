@@ -3,8 +3,8 @@
  * first super user, or else as ANONYMOUS.
  */
 import { refuse } from '../base/arguments.ts'
-import { HttpError } from '../base/http.ts'
-import { path } from '../base/http-client/url-path.ts'
+import { HttpError } from '../base/http/http.ts'
+import { path } from '../base/http/url-path.ts'
 import type {
   DescribedSubscription,
   SubscriptionOptions,

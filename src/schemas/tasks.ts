@@ -8,7 +8,7 @@
  */
 import { LRUCache } from 'lru-cache'
 import { JsonError, parseJson } from '../base/json/json-parser.ts'
-import type { Task } from '../base/threads/thread.ts'
+import type { Task } from '../base/thread.ts'
 import {
   Budget,
   type Checks,

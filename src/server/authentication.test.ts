@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { HttpError } from '../base/http.ts'
+import type { HttpError } from '../base/http/http.ts'
 import { silentLogger } from '../base/logger.ts'
 import { NodeClock } from '../base/node/node-clock.ts'
 import { SeededRandom } from '../base/random.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { HttpRequest } from '../base/http.ts'
+import type { HttpRequest } from '../base/http/http.ts'
 import { loadConfig } from '../broker/settings/load.ts'
 import type { Port } from '../services/port.ts'
 import { hostNamesOf, refuseCrossSite } from './cross-site.ts'

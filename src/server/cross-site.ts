@@ -13,8 +13,8 @@
  *
  * A port may allow chosen origins. Their pages get the headers of CORS (Fetch Standard, §3.3).
  */
-import { type HttpHandler, type HttpRequest, type HttpResponse, pathOf } from '../base/http.ts'
-import { responseTo } from '../base/http-exchange.ts'
+import { type HttpHandler, type HttpRequest, type HttpResponse, pathOf } from '../base/http/http.ts'
+import { responseTo } from '../base/http/http-exchange.ts'
 import { canonicalName } from '../base/network.ts'
 import type { Config } from '../broker/settings/load.ts'
 import { isOfOtherSite, type Port } from '../services/port.ts'

@@ -9,7 +9,7 @@
  * the loopback addresses only.
  */
 import { isError } from '../base/built-ins.ts'
-import { type Http1Limits, type HttpHandler, pathOf } from '../base/http.ts'
+import { type Http1Limits, type HttpHandler, pathOf } from '../base/http/http.ts'
 import type { Config } from '../broker/settings/load.ts'
 import { httpScheme } from '../services/endpoints.ts'
 import { admitsStrangers, type LoginSettings, needsLogin } from './authentication.ts'

@@ -7,7 +7,12 @@
  * broker, the broker starts without it. A port that the user has chosen must be free.
  */
 import { hasCode } from '../base/disk.ts'
-import { HTTP1_CONNECTIONS_MAX, type HttpHandler, type HttpServer, type ServeOptions } from '../base/http.ts'
+import {
+  HTTP1_CONNECTIONS_MAX,
+  type HttpHandler,
+  type HttpServer,
+  type ServeOptions,
+} from '../base/http/http.ts'
 import { listenOnAll } from '../base/listen-on-all.ts'
 import type { Address, Listener } from '../base/network.ts'
 import { DEFAULT_RPC_LIMITS, type RpcMethod } from '../base/rpc.ts'

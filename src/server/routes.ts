@@ -7,7 +7,7 @@
  *
  * A service may answer further paths; see `PortDescription.healthPaths` and `ServiceDefinition.httpPaths`.
  */
-import type { HttpHandler, HttpRequest, HttpResponse } from '../base/http.ts'
+import type { HttpHandler, HttpRequest, HttpResponse } from '../base/http/http.ts'
 import type { HealthCheck } from '../broker/metrics/health.ts'
 import { json, router } from '../services/router.ts'
 

@@ -11,7 +11,7 @@ import { createTopic, produce, startLiveBroker, temporaryFolder } from '../../te
 import { readPrometheusText } from '../../test/support/prometheus-text.ts'
 import { RawClient } from '../../test/support/raw-client.ts'
 import { type LogFields, type Logger, silentLogger } from '../base/logger.ts'
-import { MemoryDisk } from '../base/memory-disk.ts'
+import { MemoryDisk } from '../base/memory/memory-disk.ts'
 import { nodeWorld } from '../base/node/node-world.ts'
 import { SeededRandom } from '../base/random.ts'
 import { loadConfig } from '../broker/settings/load.ts'

@@ -6,8 +6,14 @@
  * ports of the services open at the same time, so that the broker knows them before it registers itself.
  * Their clients wait until the broker has started.
  */
-import { HttpError, type HttpHandler, type HttpRequest, type HttpResponse, pathOf } from '../base/http.ts'
-import { NO_BODY } from '../base/http-exchange.ts'
+import {
+  HttpError,
+  type HttpHandler,
+  type HttpRequest,
+  type HttpResponse,
+  pathOf,
+} from '../base/http/http.ts'
+import { NO_BODY } from '../base/http/http-exchange.ts'
 import type { Address } from '../base/network.ts'
 import type { BlobLogs, BlobMachine } from '../blob-log/blob-log.ts'
 import { type Broker, type Extensions, type StartOptions, startBroker } from '../broker/broker.ts'

@@ -7,7 +7,7 @@
  *
  * Invariant: a token counts only where its password would count now.
  */
-import { HttpError } from '../base/http.ts'
+import { HttpError } from '../base/http/http.ts'
 import { ANONYMOUS, type BrokerContext } from '../broker/context.ts'
 import type { Principal } from '../security/authorizer.ts'
 import { findCredential } from '../security/password-logins.ts'

@@ -4,7 +4,7 @@
  *
  * Invariant: `ObjectAccess` shows a caller no more than the S3 port would. It rejects with an `HttpError`.
  */
-import type { HttpRequest } from '../base/http.ts'
+import type { HttpRequest } from '../base/http/http.ts'
 import type { Principal } from '../security/authorizer.ts'
 
 /** A caller as `ServiceHost.authenticate` has returned it, and its request. */

@@ -3,7 +3,7 @@
  * so the broker can listen without loading the service. `server/port` does everything else: it binds the
  * addresses, and has TLS, the limits of connections and the checks of `Host` and `Origin`.
  */
-import type { HttpHandler, HttpRequest } from '../base/http.ts'
+import type { HttpHandler, HttpRequest } from '../base/http/http.ts'
 import type { RpcLimits, RpcMethods } from '../base/rpc.ts'
 import type { Config } from '../broker/settings/load.ts'
 import { type Endpoint, parseEndpoint } from './endpoints.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { HttpRequest } from '../base/http.ts'
+import type { HttpRequest } from '../base/http/http.ts'
 import { json, router } from './router.ts'
 
 const handler = router({ 'GET /a': async () => ({ status: 200 }), 'PUT /a': async () => ({ status: 201 }) })

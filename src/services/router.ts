@@ -6,7 +6,7 @@ import {
   type HttpResponse,
   pathOf,
   queryOf,
-} from '../base/http.ts'
+} from '../base/http/http.ts'
 import type { KafkaError } from '../protocol/errors.ts'
 
 /** The parts of a request's URL that a route does not fix. */

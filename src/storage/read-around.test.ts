@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { File } from '../base/disk.ts'
-import { MemoryDisk } from '../base/memory-disk.ts'
+import { MemoryDisk } from '../base/memory/memory-disk.ts'
 import { ReadAround } from './read-around.ts'
 
 const EXTENT = 2 << 20

@@ -3,8 +3,8 @@
  */
 import { expect, test } from 'vitest'
 import { frameMessage } from '../../src/base/grpc/grpc-messages.ts'
-import { MemoryDisk } from '../../src/base/memory-disk.ts'
-import { NodeHttpServer } from '../../src/base/node/node-http-server.ts'
+import { MemoryDisk } from '../../src/base/memory/memory-disk.ts'
+import { NodeHttpServer } from '../../src/base/node/http/node-http-server.ts'
 import { nodeWorld } from '../../src/base/node/node-world.ts'
 import { RangeRequest } from '../../src/kv/messages.ts'
 import { bytes, encodeMessage, message } from '../../src/protocol/protobuf/protobuf-message.ts'

@@ -4,7 +4,7 @@
  *     POST /entries   stores the body in the topic `guestbook`, as the caller
  *     GET  /count     returns how many entries the caller has written
  */
-import type { HttpRequest, HttpResponse } from '../../src/base/http.ts'
+import type { HttpRequest, HttpResponse } from '../../src/base/http/http.ts'
 import { Producer } from '../../src/client/producer.ts'
 import { json, router } from '../../src/services/router.ts'
 import type { Service, ServiceHost } from '../../src/services/service.ts'

@@ -8,7 +8,7 @@
 import { type Clock, pause } from '../../src/base/clock.ts'
 import type { LogFields, Logger } from '../../src/base/logger.ts'
 import type { Random } from '../../src/base/random.ts'
-import type { Thread } from '../../src/base/threads/thread.ts'
+import type { Thread } from '../../src/base/thread.ts'
 import type { Broker } from '../../src/broker/broker.ts'
 import { RACK_AWARE_SELECTOR } from '../../src/broker/settings/broker-settings.ts'
 import { loadConfig } from '../../src/broker/settings/load.ts'

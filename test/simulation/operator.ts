@@ -1,5 +1,5 @@
 /** The things that an operator does to the folder of a stopped broker, on a simulated machine. */
-import type { MemoryDisk } from '../../src/base/memory-disk.ts'
+import type { MemoryDisk } from '../../src/base/memory/memory-disk.ts'
 import { recoverQuorum } from '../../src/cluster/membership/recover-quorum.ts'
 import { requireIdentity } from '../../src/storage/directory/data-folder.ts'
 import { repairPartition } from '../../src/storage/directory/repair.ts'

@@ -6,8 +6,8 @@
  * place does not affect the others.
  */
 import type { HostProcess, ProcessUsage } from '../../src/base/host-process.ts'
+import { MemoryDisk, type PowerCut } from '../../src/base/memory/memory-disk.ts'
 import { MemoryNetwork } from '../../src/base/memory/memory-network.ts'
-import { MemoryDisk, type PowerCut } from '../../src/base/memory-disk.ts'
 import { type Random, SeededRandom } from '../../src/base/random.ts'
 import type { World } from '../../src/base/world.ts'
 import { loadFormat, SCHEMA_TYPES } from '../../src/schemas/formats.ts'

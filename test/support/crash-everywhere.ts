@@ -1,4 +1,4 @@
-import type { MemoryDisk } from '../../src/base/memory-disk.ts'
+import type { MemoryDisk } from '../../src/base/memory/memory-disk.ts'
 import { CASE_STEP } from './effort.ts'
 
 /**

@@ -6,7 +6,7 @@
  * this key shows which batch was the last one to survive.
  */
 import { expect } from 'vitest'
-import type { MemoryDisk } from '../../src/base/memory-disk.ts'
+import type { MemoryDisk } from '../../src/base/memory/memory-disk.ts'
 import type { SeededRandom } from '../../src/base/random.ts'
 import { put, SortedModel, texts } from '../../src/storage/engine/engine.contract.ts'
 import { EngineFailedError, type KeyValueEngine, type Operation } from '../../src/storage/engine.ts'

@@ -4,7 +4,7 @@
  */
 import { BufferPool } from '../../src/base/buffer-pool.ts'
 import { silentLogger } from '../../src/base/logger.ts'
-import { type Change, DeadDiskError, MemoryDisk, type PowerCut } from '../../src/base/memory-disk.ts'
+import { type Change, DeadDiskError, MemoryDisk, type PowerCut } from '../../src/base/memory/memory-disk.ts'
 import type { Random } from '../../src/base/random.ts'
 import { buildBatch } from '../../src/protocol/record.ts'
 import { LogDirectory } from '../../src/storage/directory/log-directory.ts'

@@ -2,7 +2,7 @@
  * Combines the engine that keeps its data in memory with a write-ahead log. This is the simplest engine that
  * fulfils the contract for durable engines.
  */
-import type { MemoryDisk } from '../../src/base/memory-disk.ts'
+import type { MemoryDisk } from '../../src/base/memory/memory-disk.ts'
 import { decodeBatch, encodeBatch } from '../../src/storage/engine/batch-codec.ts'
 import { openMemoryEngine } from '../../src/storage/engine/memory-engine.ts'
 import { EngineFailedError, type KeyValueEngine, type Operation } from '../../src/storage/engine.ts'

@@ -1,4 +1,4 @@
-import { describeHttpServer } from '../../src/base/http.contract.ts'
+import { describeHttpServer } from '../../src/base/http/http.contract.ts'
 import { MemoryNetwork } from '../../src/base/memory/memory-network.ts'
 import { NodeClock } from '../../src/base/node/node-clock.ts'
 import { MemoryHttpServer } from './memory-http-server.ts'

@@ -8,7 +8,7 @@
  */
 import type { Clock } from '../../src/base/clock.ts'
 import { GrpcServer } from '../../src/base/grpc/grpc-server.ts'
-import type { Http2Options, HttpServer, ServeOptions } from '../../src/base/http.ts'
+import type { Http2Options, HttpServer, ServeOptions } from '../../src/base/http/http.ts'
 import type { Address, Connection, ConnectionEvents, Listener, Network } from '../../src/base/network.ts'
 import { DEFAULT_RPC_LIMITS } from '../../src/base/rpc.ts'
 

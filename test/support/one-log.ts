@@ -2,7 +2,7 @@
 import { BufferPool } from '../../src/base/buffer-pool.ts'
 import { replaceFile } from '../../src/base/disk.ts'
 import { type LogFields, type Logger, silentLogger } from '../../src/base/logger.ts'
-import { MemoryDisk } from '../../src/base/memory-disk.ts'
+import { MemoryDisk } from '../../src/base/memory/memory-disk.ts'
 import { RetentionClock } from '../../src/base/retention-clock.ts'
 import { type BatchOptions, type BatchRecord, buildBatch, readRecords } from '../../src/protocol/record.ts'
 import { batchPositions } from '../../src/protocol/record-batch.ts'

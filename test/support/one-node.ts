@@ -1,7 +1,7 @@
 /** Opens a node of a cluster, without its network part. */
 import { BufferPool } from '../../src/base/buffer-pool.ts'
 import { silentLogger } from '../../src/base/logger.ts'
-import type { MemoryDisk } from '../../src/base/memory-disk.ts'
+import type { MemoryDisk } from '../../src/base/memory/memory-disk.ts'
 import { SeededRandom } from '../../src/base/random.ts'
 import { Cluster } from '../../src/cluster/cluster.ts'
 import type { ClusterOptions } from '../../src/cluster/cluster-options.ts'

@@ -3,7 +3,7 @@
  * moment than the log directory /b. Each topic has one partition.
  */
 import { readWhole } from '../../src/base/disk.ts'
-import { MemoryDisk } from '../../src/base/memory-disk.ts'
+import { MemoryDisk } from '../../src/base/memory/memory-disk.ts'
 import { buildBatch, readRecords } from '../../src/protocol/record.ts'
 import { batchPositions } from '../../src/protocol/record-batch.ts'
 import { copyFolder } from './copied-folder.ts'

@@ -1,7 +1,7 @@
 /** Does on simulated machines what the commands in `docs/guides/backup.md` do. */
 import type { Clock } from '../../src/base/clock.ts'
 import type { Disk } from '../../src/base/disk.ts'
-import { MemoryDisk } from '../../src/base/memory-disk.ts'
+import { MemoryDisk } from '../../src/base/memory/memory-disk.ts'
 import type { Broker } from '../../src/broker/broker.ts'
 import { ElectionType, electLeaders } from '../../src/client/admin/elections.ts'
 import type { KafkaClient } from '../../src/client/kafka-client.ts'

@@ -1,7 +1,7 @@
 /** Starts brokers with a key-value store, and sends requests to it as a client of etcd does. */
 import { onTestFinished } from 'vitest'
 import { silentLogger } from '../../src/base/logger.ts'
-import { MemoryDisk } from '../../src/base/memory-disk.ts'
+import { MemoryDisk } from '../../src/base/memory/memory-disk.ts'
 import { nodeWorld } from '../../src/base/node/node-world.ts'
 import type { Broker } from '../../src/broker/broker.ts'
 import { configOf } from '../../src/embedded/broker-options.ts'

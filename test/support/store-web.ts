@@ -1,4 +1,4 @@
-import type { HttpResponse } from '../../src/base/http.ts'
+import type { HttpResponse } from '../../src/base/http/http.ts'
 import { silentLogger } from '../../src/base/logger.ts'
 import { SeededRandom } from '../../src/base/random.ts'
 import { KvAuthorizer } from '../../src/kv/access/kv-authorizer.ts'

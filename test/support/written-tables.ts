@@ -1,5 +1,5 @@
 /** Writes tables of the LSM tree from operations, and returns their contents as lines. */
-import { MemoryDisk } from '../../src/base/memory-disk.ts'
+import { MemoryDisk } from '../../src/base/memory/memory-disk.ts'
 import type { Operation } from '../../src/storage/engine.ts'
 import { Arena } from '../../src/storage/lsm/arena.ts'
 import { type LsmContext, lsmContext } from '../../src/storage/lsm/lsm-context.ts'

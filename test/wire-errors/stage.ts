@@ -1,5 +1,5 @@
 import { silentLogger } from '../../src/base/logger.ts'
-import { MemoryDisk } from '../../src/base/memory-disk.ts'
+import { MemoryDisk } from '../../src/base/memory/memory-disk.ts'
 import { nodeWorld } from '../../src/base/node/node-world.ts'
 import { startEmbeddedBroker } from '../../src/embedded/embedded-broker.ts'
 import { type BrokerOptions, createCluster, type EmbeddedCluster } from '../../src/index.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { readIfExists, replaceFile } from '../disk.ts'
-import { MemoryDisk } from '../memory-disk.ts'
+import { MemoryDisk } from '../memory/memory-disk.ts'
 import { UnsyncedDisk } from './unsynced-disk.ts'
 
 async function written(): Promise<MemoryDisk> {

@@ -8,7 +8,7 @@
  * something to ask.
  */
 import { type Clock, type Timer, TurnBudget } from '../clock.ts'
-import type { HttpHandler } from '../http.ts'
+import type { HttpHandler } from '../http/http.ts'
 import type { MemoryPool } from '../memory-pool.ts'
 import type { Connection, ConnectionEvents } from '../network.ts'
 import type { RpcLimits, RpcMethods } from '../rpc.ts'

@@ -7,7 +7,7 @@
  * the whole.
  */
 import type { TurnBudget } from '../clock.ts'
-import { HttpError, type HttpHandler, type HttpResponse } from '../http.ts'
+import { HttpError, type HttpHandler, type HttpResponse } from '../http/http.ts'
 import {
   type BodySource,
   bodyOf,
@@ -16,7 +16,7 @@ import {
   replyOf,
   responseTo,
   streamBody,
-} from '../http-exchange.ts'
+} from '../http/http-exchange.ts'
 import type { Connection } from '../network.ts'
 import { CERTIFICATE_SUBJECT, CLIENT_HOST } from '../rpc.ts'
 import { GrowingBuffer } from './grpc-messages.ts'

@@ -9,7 +9,7 @@ import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { describeDisk } from '../disk.contract.ts'
 import { type Disk, LockedError, UnlockableError } from '../disk.ts'
-import { MemoryDisk } from '../memory-disk.ts'
+import { MemoryDisk } from '../memory/memory-disk.ts'
 import { NodeDisk } from './node-disk.ts'
 import { withoutFirst } from './node-file.ts'
 

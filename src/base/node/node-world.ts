@@ -1,9 +1,9 @@
 /** Creates the `World` of a real process: its clock, disk, network and so on. */
 import type { World } from '../world.ts'
+import { NodeHttpServer } from './http/node-http-server.ts'
 import { NodeClock } from './node-clock.ts'
 import { NodeDisk } from './node-disk.ts'
 import { NodeHostProcess } from './node-host-process.ts'
-import { NodeHttpServer } from './node-http-server.ts'
 import { NodeNetwork } from './node-network.ts'
 import { NodeRandom } from './node-random.ts'
 import { readAsset, readDocument } from './read-document.ts'
@@ -22,6 +22,6 @@ export function nodeWorld(): World {
     host: new NodeHostProcess(),
     openThread: () => new NodeThread(),
     openBucket,
-    openDns: async (options, clock) => new (await import('./dns/node-dns.ts')).NodeDns(options, clock),
+    openDns: async (options, clock) => new (await import('./node-dns.ts')).NodeDns(options, clock),
   }
 }

@@ -5,7 +5,7 @@ import { certificateText } from '../../../test/support/certificates.ts'
 import type { Listener } from '../network.ts'
 import type { RpcMethod } from '../rpc.ts'
 import type { TlsServer } from '../tls.ts'
-import { NodeHttpServer } from './node-http-server.ts'
+import { NodeHttpServer } from './http/node-http-server.ts'
 import { RpcClient } from './rpc-client.ts'
 
 const ended: (() => unknown)[] = []

@@ -6,7 +6,7 @@
 import type { Worker } from 'node:worker_threads'
 import type { Timer } from '../clock.ts'
 import type { DiskTask, Guard } from '../disk.ts'
-import type { Task } from '../threads/thread.ts'
+import type { Task } from '../thread.ts'
 import { nodeClock } from './node-clock.ts'
 import { withOwnBuffers } from './own-buffers.ts'
 import { programOf } from './threads/programs.ts'

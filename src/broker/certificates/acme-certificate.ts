@@ -4,7 +4,7 @@
  */
 import { selfSigned } from '../../base/certificates/authority.ts'
 import type { DnsRecords } from '../../base/certificates/dns-records.ts'
-import { HttpClient } from '../../base/http-client/http-client.ts'
+import { HttpClient } from '../../base/http/http-client.ts'
 import { canonicalIp } from '../../base/ip-address.ts'
 import type { Logger } from '../../base/logger.ts'
 import { canonicalName } from '../../base/network.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { openOneNode } from '../../../test/support/one-node.ts'
-import { MemoryDisk } from '../../base/memory-disk.ts'
+import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { KeySealer } from '../../security/sealed-key.ts'

@@ -6,7 +6,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { useInstantCrypto } from '../../../test/support/instant-crypto.ts'
 import { loggedLines } from '../../../test/support/logged-lines.ts'
-import { MemoryDisk } from '../../base/memory-disk.ts'
+import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { nodeWorld } from '../../base/node/node-world.ts'
 import { startBroker } from '../broker.ts'
 import { loadConfig } from '../settings/load.ts'

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { loggedLines } from '../../../test/support/logged-lines.ts'
-import { MemoryDisk } from '../../base/memory-disk.ts'
+import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { nodeWorld } from '../../base/node/node-world.ts'
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { startBroker } from '../broker.ts'

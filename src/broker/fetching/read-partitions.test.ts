@@ -4,7 +4,7 @@ import { createTopic, produce, startLiveBroker, valuesOf } from '../../../test/s
 import type { RawClient } from '../../../test/support/raw-client.ts'
 import type { File, OpenOptions } from '../../base/disk.ts'
 import { forwardingFile } from '../../base/disks/forwarding-disk.ts'
-import { MemoryDisk } from '../../base/memory-disk.ts'
+import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { Fetch } from '../../protocol/messages/fetch.ts'
 
 const WITHOUT_CACHE = { 'loggerhead.tail.cache.bytes': 0 }

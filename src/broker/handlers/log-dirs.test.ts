@@ -14,7 +14,7 @@ import {
 } from '../../../test/support/live-broker.ts'
 import { RawClient } from '../../../test/support/raw-client.ts'
 import { silentLogger } from '../../base/logger.ts'
-import { MemoryDisk } from '../../base/memory-disk.ts'
+import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { nodeWorld } from '../../base/node/node-world.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { AlterReplicaLogDirs } from '../../protocol/messages/alter-replica-log-dirs.ts'

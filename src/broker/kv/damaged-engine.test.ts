@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest'
 import { contentsOf } from '../../../test/support/folder-contents.ts'
 import { StoreBroker } from '../../../test/support/store-broker.ts'
 import { LockedError } from '../../base/disk.ts'
-import { MemoryDisk } from '../../base/memory-disk.ts'
+import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { checkEngine } from '../../storage/directory/engine-check.ts'
 
 const FOLDER = '/data/engine-kv'

@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest'
 import { StoreBroker } from '../../../test/support/store-broker.ts'
-import { MemoryDisk } from '../../base/memory-disk.ts'
+import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 
 // So little memory that the store must write to disk while it opens.
 const settings = { 'loggerhead.kv.memory.bytes': 1 << 20 }

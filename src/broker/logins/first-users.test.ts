@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { startLiveBroker } from '../../../test/support/live-broker.ts'
 import { RawClient } from '../../../test/support/raw-client.ts'
-import { MemoryDisk } from '../../base/memory-disk.ts'
+import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { createCluster } from '../../index.ts'
 import { AlterUserScramCredentials } from '../../protocol/messages/alter-user-scram-credentials.ts'
 import { DescribeUserScramCredentials } from '../../protocol/messages/describe-user-scram-credentials.ts'

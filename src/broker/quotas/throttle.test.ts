@@ -3,7 +3,7 @@ import { createTopic, fetchOnce, valuesOf } from '../../../test/support/live-bro
 import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { RawClient } from '../../../test/support/raw-client.ts'
 import { silentLogger } from '../../base/logger.ts'
-import { MemoryDisk } from '../../base/memory-disk.ts'
+import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { nodeWorld } from '../../base/node/node-world.ts'
 import { AlterClientQuotas } from '../../protocol/messages/alter-client-quotas.ts'
 import { ApiVersions } from '../../protocol/messages/api-versions.ts'

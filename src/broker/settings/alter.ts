@@ -18,10 +18,10 @@ import { findGroupSetting, parseGroupSettings } from './group-settings.ts'
 import { findDynamicSetting, type IgnoredSettings, isDynamic, type SettingsInForce } from './in-force.ts'
 import { findMeantSetting, withoutListener } from './listener-settings.ts'
 import { findUnknownLogDirs } from './load.ts'
+import { requireEnforceable } from './schema-settings.ts'
 import { itemsOf, refusalOf, type Setting } from './setting.ts'
 import { findTierDefaultProblems, requireTierRules } from './tiering/topic-rules.ts'
 import { findTopicSetting, parseTopicSettings } from './topic-settings.ts'
-import { requireEnforceable } from './topics/schema-settings.ts'
 
 /** The settings of one resource, by name. */
 type Settings = ReadonlyMap<string, string>

@@ -8,9 +8,9 @@
  */
 import { assert } from '../../base/assert.ts'
 import { authorizerSettings } from './authorizer-settings.ts'
-import { protocolSettings } from './groups/protocol-settings.ts'
 import { plannedSettings, unneededSettings } from './ignored-settings.ts'
 import { loggerheadSettings } from './loggerhead-settings.ts'
+import { protocolSettings } from './protocol-settings.ts'
 import {
   boolean,
   double,

@@ -5,10 +5,10 @@ import { settingsTable, synonymsOf } from './broker-settings.ts'
 import { clientMetricsSettings } from './client-metrics-settings.ts'
 import { findGroupDefault, groupDefaultText, groupSettings } from './group-settings.ts'
 import { findDynamicSetting, isDynamic, type SettingsInForce } from './in-force.ts'
+import { isSchemaSetting } from './schema-settings.ts'
 import { type Setting, typeCodes } from './setting.ts'
 import { isSourceSetting } from './tiering/source-settings.ts'
 import { findTopicSetting, type TopicOverrides, topicDefaultText, topicSettings } from './topic-settings.ts'
-import { isSchemaSetting } from './topics/schema-settings.ts'
 
 /** Kafka's codes for the source of a value. */
 const ConfigSource = {

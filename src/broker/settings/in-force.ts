@@ -25,6 +25,7 @@ import {
 } from './broker-settings.ts'
 import { findMeantSetting, namesFor, withoutListener } from './listener-settings.ts'
 import type { Config } from './load.ts'
+import { type SchemaRules, schemaRulesOf } from './schema-settings.ts'
 import { LONG_MAX, long, type Parsed, type Setting } from './setting.ts'
 import {
   keepsAcksSynced,
@@ -33,7 +34,6 @@ import {
   type TopicOverrides,
   whyIgnored,
 } from './topic-settings.ts'
-import { type SchemaRules, schemaRulesOf } from './topics/schema-settings.ts'
 
 const anyRate = long(LONG_MAX, { min: 0, dynamic: true })
 

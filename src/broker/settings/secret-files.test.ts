@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { makeDurableDirectory, parentOf, replaceFile } from '../../base/disk.ts'
-import { MemoryDisk } from '../../base/memory-disk.ts'
+import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { jaasUsers } from '../logins/jaas-users.ts'
 import type { Config } from './load.ts'
 import { loadConfigWithSecrets } from './secret-files.ts'

@@ -20,9 +20,9 @@ import {
 } from './broker-settings.ts'
 import { plannedSettings, unneededSettings } from './ignored-settings.ts'
 import { loggerheadSettings } from './loggerhead-settings.ts'
+import { isSchemaSetting, schemaSettings } from './schema-settings.ts'
 import { boolean, LONG_MAX, list, long, refusalOf, type Setting } from './setting.ts'
 import { isSourceSetting, sourceSettings } from './tiering/source-settings.ts'
-import { isSchemaSetting, schemaSettings } from './topics/schema-settings.ts'
 
 export interface TopicSetting<T = unknown> {
   /**

@@ -1,6 +1,6 @@
 /** The parts that `loggerhead volume` and `loggerhead files` share. The kind of export is data. */
 import type { Command } from 'commander'
-import { path } from '../../base/http-client/url-path.ts'
+import { path } from '../../base/http/url-path.ts'
 import type { ExportRow, ExportView } from '../../services/export-access.ts'
 import type { ExportRule } from '../../services/exports/rules.ts'
 import { isConfirmed } from '../confirm.ts'

@@ -1,6 +1,6 @@
 /** `loggerhead schema …`: manages the schemas in any registry that has the REST API of Confluent's. */
 import { type Command, Option } from 'commander'
-import { path } from '../../base/http-client/url-path.ts'
+import { path } from '../../base/http/url-path.ts'
 import { LEVELS, MODES, readConfig } from '../../services/registry/state/config.ts'
 import { isContext } from '../../services/registry/state/subjects.ts'
 import { isConfirmed } from '../confirm.ts'

@@ -1,6 +1,6 @@
 /** `loggerhead subscription …`: manages the subscriptions with which the event bus pushes events to URLs. */
 import { type Command, Option } from 'commander'
-import { path } from '../../base/http-client/url-path.ts'
+import { path } from '../../base/http/url-path.ts'
 import type { Attempt, SubscriptionView } from '../../services/bus/push/schemas.ts'
 import { isConfirmed } from '../confirm.ts'
 import { type ApiClient, ApiRefusal, connectApi, withApiOptions } from '../connect/api-client.ts'

@@ -3,7 +3,7 @@ import { runCommand } from '../../../test/support/command-line.ts'
 import { startLiveBroker } from '../../../test/support/live-broker.ts'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { TransactionalClient } from '../../../test/support/transactional-client.ts'
-import { MemoryDisk } from '../../base/memory-disk.ts'
+import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { nodeWorld } from '../../base/node/node-world.ts'
 import { KafkaClient } from '../../client/kafka-client.ts'
 

@@ -6,7 +6,7 @@
  * - The login of a profile goes only to the servers of that profile.
  * - The default URL counts only with the default broker. Another cluster has other schemas and subscriptions.
  */
-import { HttpClient } from '../../base/http-client/http-client.ts'
+import { HttpClient } from '../../base/http/http-client.ts'
 import { NodeClock } from '../../base/node/node-clock.ts'
 import { NodeNetwork } from '../../base/node/node-network.ts'
 import { type TlsClient, TlsError } from '../../base/tls.ts'

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { listKafkaFiles, readKafkaFile, readOldMessages } from '../../../test/support/kafka-log.ts'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { CorruptionError } from '../../base/disk.ts'
-import { MemoryDisk } from '../../base/memory-disk.ts'
+import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { encodeChange } from '../../cluster/metadata/metadata-records.ts'
 import {
   encodeRecordKey,

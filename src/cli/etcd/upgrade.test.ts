@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { silentLogger } from '../../base/logger.ts'
-import { MemoryDisk } from '../../base/memory-disk.ts'
+import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { nodeWorld } from '../../base/node/node-world.ts'
 import { startBroker } from '../../broker/broker.ts'
 import { NEWEST_LEVEL, OWN_LEVELS } from '../../cluster/metadata/feature-level.ts'

@@ -5,8 +5,8 @@
  * A worker checks the rights of the client itself, with the client's own address.
  */
 import { type Clock, waitAtMost } from '../../base/clock.ts'
-import type { HttpHandler, HttpRequest, HttpResponse } from '../../base/http.ts'
-import { NO_BODY, responseTo } from '../../base/http-exchange.ts'
+import type { HttpHandler, HttpRequest, HttpResponse } from '../../base/http/http.ts'
+import { NO_BODY, responseTo } from '../../base/http/http-exchange.ts'
 import type { Certificates } from '../../broker/certificates/certificates.ts'
 import type { Identity } from '../../security/key-store/key-store.ts'
 import type { ProxyMessage, WorkerProxy } from './worker-proxy.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import type { HttpHandler, HttpResponse, WritePart } from '../../base/http.ts'
-import { NO_BODY } from '../../base/http-exchange.ts'
+import type { HttpHandler, HttpResponse, WritePart } from '../../base/http/http.ts'
+import { NO_BODY } from '../../base/http/http-exchange.ts'
 import { type ProxyMessage, WorkerProxy } from './worker-proxy.ts'
 
 /** Sends a request through a channel that carries JSON, as that between two processes does. */

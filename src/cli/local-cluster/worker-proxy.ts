@@ -15,8 +15,8 @@ import {
   type HttpRequest,
   type HttpResponse,
   type WritePart,
-} from '../../base/http.ts'
-import { bufferOf, responseTo } from '../../base/http-exchange.ts'
+} from '../../base/http/http.ts'
+import { bufferOf, responseTo } from '../../base/http/http-exchange.ts'
 import { json } from '../../services/router.ts'
 
 type Step =

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { readPrometheusText } from '../../../test/support/prometheus-text.ts'
-import { NO_BODY } from '../../base/http-exchange.ts'
+import { NO_BODY } from '../../base/http/http-exchange.ts'
 import { type Answer, type Question, WorkerChannel } from './worker-channel.ts'
 import { workerRoutes } from './workers-port.ts'
 

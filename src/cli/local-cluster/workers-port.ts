@@ -8,7 +8,7 @@
  *
  * The first worker answers all other paths, such as those of the console.
  */
-import { type HttpHandler, type HttpRequest, type HttpResponse, pathOf } from '../../base/http.ts'
+import { type HttpHandler, type HttpRequest, type HttpResponse, pathOf } from '../../base/http/http.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Subscribers } from '../../base/subscribers.ts'
 import type { World } from '../../base/world.ts'

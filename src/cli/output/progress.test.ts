@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { readWhole, replaceFile } from '../../base/disk.ts'
-import { MemoryDisk } from '../../base/memory-disk.ts'
+import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { processTerminal } from '../terminal.ts'
 import { Progress } from './progress.ts'
 import { ReadProgress } from './read-progress.ts'

@@ -4,7 +4,7 @@
  * Any binary value may begin like one with a schema. So unless the user has asked for decoding, a value that
  * cannot be decoded is printed as it is, and nothing fails.
  */
-import { path } from '../../base/http-client/url-path.ts'
+import { path } from '../../base/http/url-path.ts'
 import { type MessageIndexes, SchemaError } from '../../schemas/format.ts'
 import { budgetFor, type Decoded, parseStored, RecordDecoder } from '../../schemas/record-decoder.ts'
 import { type RecordPart, type TaggedRecord, writePrefix } from '../../schemas/wire-format.ts'

@@ -1,5 +1,5 @@
 /** A client for the REST API of Confluent's schema registry, which ours and others serve too. */
-import { path } from '../../base/http-client/url-path.ts'
+import { path } from '../../base/http/url-path.ts'
 import type { Dependency, SchemaSource, SchemaType } from '../../schemas/format.ts'
 import { contextOf, qualify } from '../../services/registry/state/subjects.ts'
 import type { ClientSettings } from '../connect/client-settings.ts'

@@ -4,7 +4,7 @@
  */
 import { dirname, extname, join, resolve } from 'node:path'
 import { readWhole } from '../../base/disk.ts'
-import { path } from '../../base/http-client/url-path.ts'
+import { path } from '../../base/http/url-path.ts'
 import { isJsonObject, JsonError, JsonParser } from '../../base/json/json-parser.ts'
 import { NodeDisk } from '../../base/node/node-disk.ts'
 import { Budget, SchemaError, type SchemaSource, type SchemaType } from '../../schemas/format.ts'

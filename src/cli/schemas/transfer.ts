@@ -7,7 +7,7 @@
  * - An import writes only what the registry lacks, so it can be run again after any step.
  * - It writes nothing if the registry has another schema under one of its ids or versions.
  */
-import { path } from '../../base/http-client/url-path.ts'
+import { path } from '../../base/http/url-path.ts'
 import { NodeClock } from '../../base/node/node-clock.ts'
 import { forEachConcurrently } from '../../base/semaphore.ts'
 import { contextOf, GLOBAL_SCOPE, joinSubject, qualify } from '../../services/registry/state/subjects.ts'

@@ -4,7 +4,7 @@
  *
  * A task loads its code when it first runs, because the threads of the schema registry never need it.
  */
-import type { Task } from '../../base/threads/thread.ts'
+import type { Task } from '../../base/thread.ts'
 import type { DecodingJob, Outcome, RecordCodec } from './record-codec.ts'
 
 let loading: Promise<typeof import('./work.ts')> | undefined

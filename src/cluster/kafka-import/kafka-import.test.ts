@@ -7,7 +7,7 @@ import { PLAIN_RULES } from '../../../test/support/partition-rules.ts'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
 import { readWhole, replaceFile } from '../../base/disk.ts'
 import { silentLogger } from '../../base/logger.ts'
-import { MemoryDisk } from '../../base/memory-disk.ts'
+import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { encode } from '../../protocol/codec.ts'
 import {

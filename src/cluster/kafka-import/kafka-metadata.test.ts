@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { listKafkaFiles, readKafkaFile } from '../../../test/support/kafka-log.ts'
 import { CorruptionError, replaceFile } from '../../base/disk.ts'
-import { MemoryDisk } from '../../base/memory-disk.ts'
+import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { encode } from '../../protocol/codec.ts'
 import {
   AccessControlEntryRecord,

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { readWhole, replaceFile } from '../../base/disk.ts'
-import { MemoryDisk } from '../../base/memory-disk.ts'
+import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import {
   encodeRecordKey,
   encodeRecordValue,

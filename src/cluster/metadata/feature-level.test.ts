@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { openOneNode } from '../../../test/support/one-node.ts'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
-import { MemoryDisk } from '../../base/memory-disk.ts'
+import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { FeatureLevel, NEWEST_LEVEL } from './feature-level.ts'
 
 test('a new broker begins with the newest level, and an old folder keeps its level', async () => {

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { crashEverywhere } from '../../../test/support/crash-everywhere.ts'
 import { createTopic, move, openOneNode } from '../../../test/support/one-node.ts'
 import { append, mix, newDisk, textIn, valuesOf } from '../../../test/support/restored-metadata.ts'
-import type { MemoryDisk } from '../../base/memory-disk.ts'
+import type { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { DataFolderError } from '../../storage/directory/data-folder.ts'
 
 test('partitions are still served after node.id has changed', async () => {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import type { File } from '../../base/disk.ts'
-import { MemoryDisk } from '../../base/memory-disk.ts'
+import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { openMemoryEngine } from '../../storage/engine/memory-engine.ts'
 import type { Entry } from '../../storage/engine.ts'

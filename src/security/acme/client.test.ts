@@ -10,7 +10,7 @@ import {
 import type { SinkAction } from '../../../test/support/memory-sink.ts'
 import { newPrivateKey } from '../../base/certificates/authority.ts'
 import { pause } from '../../base/clock.ts'
-import { HttpClient } from '../../base/http-client/http-client.ts'
+import { HttpClient } from '../../base/http/http-client.ts'
 import { AcmeClient } from './client.ts'
 
 async function setUp(simulation: Simulation) {

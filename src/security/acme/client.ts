@@ -7,8 +7,8 @@
 import { createPrivateKey, createPublicKey } from 'node:crypto'
 import { calculateJwkThumbprint, FlattenedSign, type JWK } from 'jose'
 import type { Clock, Timer } from '../../base/clock.ts'
-import type { HttpClient } from '../../base/http-client/http-client.ts'
-import type { IncomingResponse } from '../../base/http-client/response-parser.ts'
+import type { HttpClient } from '../../base/http/http-client.ts'
+import type { IncomingResponse } from '../../base/http/response-parser.ts'
 import { canonicalIp } from '../../base/ip-address.ts'
 import { TlsError } from '../../base/tls.ts'
 

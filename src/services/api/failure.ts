@@ -1,6 +1,6 @@
 /** Gives all errors of the services' own JSON APIs one form, `Failure`. */
 import { CorruptionError } from '../../base/disk.ts'
-import { HttpError, type HttpResponse } from '../../base/http.ts'
+import { HttpError, type HttpResponse } from '../../base/http/http.ts'
 import { logBug } from '../../base/logger.ts'
 import { ConnectionError } from '../../client/connection-error.ts'
 import { KvError, Status } from '../../kv/errors.ts'

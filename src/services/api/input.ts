@@ -1,7 +1,7 @@
 /** Reads the input of a route from a request, and checks it. */
 import * as v from 'valibot'
 import type { TurnBudget } from '../../base/clock.ts'
-import { type HttpRequest, queryOf } from '../../base/http.ts'
+import { type HttpRequest, queryOf } from '../../base/http/http.ts'
 import { refusal } from './failure.ts'
 
 const BODY_BYTES_MAX = 64 << 10

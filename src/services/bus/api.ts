@@ -3,8 +3,8 @@
  *
  *     find the route ─► authenticate ─► check the path, the query and a JSON body ─► serve
  */
-import { HttpError, type HttpRequest, type HttpResponse, pathOf } from '../../base/http.ts'
-import { NO_BODY } from '../../base/http-exchange.ts'
+import { HttpError, type HttpRequest, type HttpResponse, pathOf } from '../../base/http/http.ts'
+import { NO_BODY } from '../../base/http/http-exchange.ts'
 import type { Principal } from '../../security/authorizer.ts'
 import { failureOf, refusal, responseToFailure } from '../api/failure.ts'
 import { checkInput, readJson, readQuery } from '../api/input.ts'

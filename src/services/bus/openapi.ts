@@ -1,6 +1,6 @@
 /** Describes the routes of `/events/v1` as an OpenAPI 3.1 document. */
 import * as v from 'valibot'
-import type { HttpResponse } from '../../base/http.ts'
+import type { HttpResponse } from '../../base/http/http.ts'
 import { json, type Routes } from '../router.ts'
 import { DOCUMENT_PATH, PREFIX } from './api.ts'
 import { type Route, route } from './core/route.ts'

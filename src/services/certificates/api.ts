@@ -2,7 +2,7 @@
  * Serves `GET /certificates`, and `POST /certificates/renew`, `rotate` and `switch`. Each returns this
  * broker's certificates. The API is on `loggerhead.http.port`, which keeps other web sites away.
  */
-import { type HttpRequest, pathOf } from '../../base/http.ts'
+import { type HttpRequest, pathOf } from '../../base/http/http.ts'
 import { Operation } from '../../security/acl.ts'
 import { refusal, responseToFailure } from '../api/failure.ts'
 import { onCluster, requireRights } from '../api/rights.ts'

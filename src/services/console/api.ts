@@ -7,7 +7,7 @@
  * `live` runs the routes that a tab watches through the same checks. No other code calls a route.
  */
 import { nextTurn } from '../../base/clock.ts'
-import { type HttpRequest, type HttpResponse, pathOf, type WritePart } from '../../base/http.ts'
+import { type HttpRequest, type HttpResponse, pathOf, type WritePart } from '../../base/http/http.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
 import type { Principal } from '../../security/authorizer.ts'

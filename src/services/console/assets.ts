@@ -1,5 +1,5 @@
 /** Serves the files of the page. `scripts/bundle-console.mjs` builds, names and compresses them. */
-import { type HttpRequest, type HttpResponse, pathOf } from '../../base/http.ts'
+import { type HttpRequest, type HttpResponse, pathOf } from '../../base/http/http.ts'
 import { refusal } from '../api/failure.ts'
 import type { Host } from './route.ts'
 

@@ -1,6 +1,6 @@
 /** The routes for buckets. Each asks the object store as the caller, so that checks all rights. */
 import * as v from 'valibot'
-import { HttpError } from '../../base/http.ts'
+import { HttpError } from '../../base/http/http.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { LISTING, pageOf } from './listing.ts'
 import { type Call, Download, route } from './route.ts'

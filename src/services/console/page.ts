@@ -6,7 +6,7 @@
  * - No response sets a cookie. Cookies ignore ports, so every other server on this machine would get them.
  * - Every response has a policy under which a browser runs only the files of our build.
  */
-import { HttpError, type HttpHandler, type HttpRequest, type HttpResponse } from '../../base/http.ts'
+import { HttpError, type HttpHandler, type HttpRequest, type HttpResponse } from '../../base/http/http.ts'
 import type { Failure } from '../api/failure.ts'
 import { json } from '../router.ts'
 import type { IdleBroker } from '../service.ts'

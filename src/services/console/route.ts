@@ -8,7 +8,7 @@
  * No path has a parameter. A group may be called `..`, and browsers remove such a segment from a path.
  */
 import type * as v from 'valibot'
-import type { HttpRequest } from '../../base/http.ts'
+import type { HttpRequest } from '../../base/http/http.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
 import type { Caller, RequiredRight, ServiceHost } from '../service.ts'
 import type { settings } from './settings.ts'

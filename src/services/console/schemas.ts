@@ -3,8 +3,8 @@
  * checks all rights and limits. Without a leader, reads show what this broker has, and say so.
  */
 import * as v from 'valibot'
-import { HttpError } from '../../base/http.ts'
-import { path } from '../../base/http-client/url-path.ts'
+import { HttpError } from '../../base/http/http.ts'
+import { path } from '../../base/http/url-path.ts'
 import { SCHEMA_TYPES } from '../../schemas/formats.ts'
 import { natural } from '../api/input.ts'
 import type { SchemaAccess } from '../schema-access.ts'

@@ -3,8 +3,8 @@
  * rights, fields and limits. Only the response that creates a subscription has its secret.
  */
 import * as v from 'valibot'
-import { HttpError } from '../../base/http.ts'
-import { path } from '../../base/http-client/url-path.ts'
+import { HttpError } from '../../base/http/http.ts'
+import { path } from '../../base/http/url-path.ts'
 import { refusal } from '../api/failure.ts'
 import type { DescribedAttempt, DescribedSubscription, ListedMirror } from '../bus-access.ts'
 import { LISTING, pageOf } from './listing.ts'

@@ -2,7 +2,7 @@
  * Serves the operators of one kind of exports: with a JSON API, in the console, and with metrics. The API is
  * on `loggerhead.http.port`, which keeps other web sites away. docs/reference/cli.md lists its routes.
  */
-import { type HttpRequest, type HttpResponse, pathOf, queryOf } from '../../base/http.ts'
+import { type HttpRequest, type HttpResponse, pathOf, queryOf } from '../../base/http/http.ts'
 import { type BlobMachine, Refusal } from '../../blob-log/blob-log.ts'
 import { refusal, responseToFailure } from '../api/failure.ts'
 import { readJson } from '../api/input.ts'

@@ -9,7 +9,7 @@
  */
 import * as v from 'valibot'
 import { withinTime } from '../../base/clock.ts'
-import type { HttpRequest } from '../../base/http.ts'
+import type { HttpRequest } from '../../base/http/http.ts'
 import { ipPrefixOf, isLoopbackIp } from '../../base/ip-address.ts'
 import { type BlobLog, type BlobLogs, type BlobMachine, Refusal } from '../../blob-log/blob-log.ts'
 import { KafkaError } from '../../protocol/errors.ts'

@@ -1,7 +1,7 @@
 /** Implements `SchemaAccess`: the registry as another service of this broker uses it for one caller. */
 import { type Clock, withinTime } from '../../base/clock.ts'
-import { HttpError } from '../../base/http.ts'
-import { NO_BODY } from '../../base/http-exchange.ts'
+import { HttpError } from '../../base/http/http.ts'
+import { NO_BODY } from '../../base/http/http-exchange.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { encodePayload, type KeyedSource, type SchemaLookup } from '../../schemas/tasks.ts'
 import { json } from '../router.ts'

@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest'
 import { NodeClock } from '../../base/node/node-clock.ts'
-import { SAME_THREAD, type Thread } from '../../base/threads/thread.ts'
+import { SAME_THREAD, type Thread } from '../../base/thread.ts'
 import { ThreadedAnalyzer } from './analyzer.ts'
 import { LIMITS, type Limits } from './state/errors.ts'
 

@@ -8,7 +8,7 @@
 import { LRUCache } from 'lru-cache'
 import { type Clock, TurnBudget } from '../../base/clock.ts'
 import { Semaphore } from '../../base/semaphore.ts'
-import type { Task, Thread } from '../../base/threads/thread.ts'
+import type { Task, Thread } from '../../base/thread.ts'
 import type { Checks, MessageIndexes, SchemaLimits } from '../../schemas/format.ts'
 import { isSchemaType, SCHEMA_TYPES } from '../../schemas/formats.ts'
 import {

@@ -11,7 +11,7 @@
  */
 import type { TurnBudget } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
-import type { SchemaRules } from '../../broker/settings/topics/schema-settings.ts'
+import type { SchemaRules } from '../../broker/settings/schema-settings.ts'
 import { type InvalidRecord, InvalidRecordsError, KafkaError } from '../../protocol/errors.ts'
 import { RecordCursor } from '../../protocol/record-cursor.ts'
 import type { KeyedSource } from '../../schemas/tasks.ts'

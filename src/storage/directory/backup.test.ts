@@ -12,7 +12,7 @@ import {
 } from '../../../test/support/one-log.ts'
 import { readWhole, replaceFile } from '../../base/disk.ts'
 import { silentLogger } from '../../base/logger.ts'
-import { MemoryDisk } from '../../base/memory-disk.ts'
+import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { segmentsBelowStart, setSegmentsAside } from '../log/log-start.ts'
 import { segmentName } from '../log/segment-names.ts'

@@ -4,7 +4,7 @@
 import { describe, expect, test } from 'vitest'
 import { append, FOLDER, openOneLog, ROOT, rollWith, writeIdentity } from '../../../test/support/one-log.ts'
 import { readWhole } from '../../base/disk.ts'
-import { MemoryDisk } from '../../base/memory-disk.ts'
+import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { buildEndTransactionMarker } from '../../protocol/record-control.ts'
 import type { Finding } from '../finding.ts'
 import { segmentName } from '../log/segment-names.ts'

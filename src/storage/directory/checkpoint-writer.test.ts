@@ -15,7 +15,7 @@ import {
 } from '../../../test/support/one-log.ts'
 import { pause } from '../../base/clock.ts'
 import { readWhole } from '../../base/disk.ts'
-import type { FaultRule } from '../../base/memory-disk.ts'
+import type { FaultRule } from '../../base/memory/memory-disk.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { LEADER_EPOCH_FILE, LeaderEpochs } from '../log/leader-epochs.ts'
 import { segmentsBelowStart, setSegmentsAside } from '../log/log-start.ts'

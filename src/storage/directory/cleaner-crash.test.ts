@@ -10,7 +10,7 @@ import {
   segmentFiles,
 } from '../../../test/support/one-log.ts'
 import { silentLogger } from '../../base/logger.ts'
-import type { PowerCut } from '../../base/memory-disk.ts'
+import type { PowerCut } from '../../base/memory/memory-disk.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { RetentionClock } from '../../base/retention-clock.ts'
 import { Cleaner } from './cleaner.ts'

@@ -9,7 +9,7 @@ import { type KeyedRecord, type OneLog, openOneLog, ROOT, readAll } from '../../
 import { forEachSeed } from '../../../test/support/seeds.ts'
 import { HyperLogLog } from '../../base/collections/hyper-log-log.ts'
 import { silentLogger } from '../../base/logger.ts'
-import { MemoryDisk } from '../../base/memory-disk.ts'
+import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { RetentionClock } from '../../base/retention-clock.ts'
 import type { CompressionName } from '../../protocol/compression.ts'

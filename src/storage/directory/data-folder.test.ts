@@ -3,7 +3,7 @@ import { crashEverywhere } from '../../../test/support/crash-everywhere.ts'
 import { contentsOf } from '../../../test/support/folder-contents.ts'
 import { type Disk, LockedError, readWhole, replaceFile } from '../../base/disk.ts'
 import { silentLogger } from '../../base/logger.ts'
-import { MemoryDisk } from '../../base/memory-disk.ts'
+import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { writeCheckpoint } from './checkpoint.ts'
 import {

@@ -10,7 +10,7 @@ import {
   readAll,
   segmentFiles,
 } from '../../../test/support/one-log.ts'
-import type { FaultRule } from '../../base/memory-disk.ts'
+import type { FaultRule } from '../../base/memory/memory-disk.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { TailCache } from '../log/tail-cache.ts'
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
-import { MemoryDisk } from '../../base/memory-disk.ts'
+import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { openBtree } from '../btree/btree.ts'
 import { put } from '../engine/engine.contract.ts'
 import { openLsm } from '../lsm/lsm.ts'

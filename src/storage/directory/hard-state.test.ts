@@ -3,7 +3,7 @@
  */
 import { expect, test } from 'vitest'
 import { append, openOneLog } from '../../../test/support/one-log.ts'
-import { DeadDiskError } from '../../base/memory-disk.ts'
+import { DeadDiskError } from '../../base/memory/memory-disk.ts'
 import type { HardState } from '../log/replica-checkpoint.ts'
 import { emptyJournal } from './offline-directory.ts'
 

@@ -14,7 +14,7 @@ import {
   readAll,
 } from '../../../test/support/one-log.ts'
 import { readWhole, replaceFile } from '../../base/disk.ts'
-import { MemoryDisk } from '../../base/memory-disk.ts'
+import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { ATTRIBUTES_AT, MAGIC_AT } from '../../protocol/record-batch.ts'
 import { segmentName } from '../log/segment-names.ts'

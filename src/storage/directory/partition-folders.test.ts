@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { replaceFile } from '../../base/disk.ts'
 import { silentLogger } from '../../base/logger.ts'
-import { MemoryDisk } from '../../base/memory-disk.ts'
+import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { newReplica } from '../log/replica-checkpoint.ts'
 import { deletedFolderName } from '../log/segment-names.ts'
 import { PartitionFolders } from './partition-folders.ts'

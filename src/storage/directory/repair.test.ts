@@ -10,7 +10,7 @@ import {
   writeIdentity,
 } from '../../../test/support/one-log.ts'
 import { LockedError, readWhole, replaceFile } from '../../base/disk.ts'
-import type { MemoryDisk } from '../../base/memory-disk.ts'
+import type { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { LEADER_EPOCH_FILE } from '../log/leader-epochs.ts'
 import { segmentName } from '../log/segment-names.ts'

@@ -11,7 +11,7 @@ import {
   readAll,
 } from '../../../test/support/one-log.ts'
 import { readWhole, replaceFile } from '../../base/disk.ts'
-import { MemoryDisk } from '../../base/memory-disk.ts'
+import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { segmentName } from '../log/segment-names.ts'
 import { checkDirectory } from './check.ts'
 import { readCheckpoint, writeCheckpoint } from './checkpoint.ts'

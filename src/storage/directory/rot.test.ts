@@ -16,7 +16,7 @@ import {
 } from '../../../test/support/one-log.ts'
 import { CorruptionError, readWhole, replaceFile } from '../../base/disk.ts'
 import { silentLogger } from '../../base/logger.ts'
-import type { MemoryDisk } from '../../base/memory-disk.ts'
+import type { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { RetentionClock } from '../../base/retention-clock.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { batchPositions, MAGIC_AT } from '../../protocol/record-batch.ts'

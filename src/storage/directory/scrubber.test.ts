@@ -4,7 +4,7 @@ import { append, FOLDER, type OneLog, openOneLog, rollWith } from '../../../test
 import { pause } from '../../base/clock.ts'
 import { readWhole } from '../../base/disk.ts'
 import { silentLogger } from '../../base/logger.ts'
-import type { MemoryDisk } from '../../base/memory-disk.ts'
+import type { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { RetentionClock } from '../../base/retention-clock.ts'
 import { segmentName } from '../log/segment-names.ts'
 import { Cleaner } from './cleaner.ts'

@@ -13,7 +13,7 @@ import {
 } from '../../../test/support/one-log.ts'
 import { readWhole, replaceFile } from '../../base/disk.ts'
 import { silentLogger } from '../../base/logger.ts'
-import type { MemoryDisk } from '../../base/memory-disk.ts'
+import type { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { RetentionClock } from '../../base/retention-clock.ts'
 import { segmentsBelowStart, setSegmentsAside } from '../log/log-start.ts'
 import { segmentName } from '../log/segment-names.ts'

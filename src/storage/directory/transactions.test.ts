@@ -12,7 +12,7 @@ import {
 } from '../../../test/support/one-log.ts'
 import { readWhole, replaceFile } from '../../base/disk.ts'
 import { silentLogger } from '../../base/logger.ts'
-import { MemoryDisk } from '../../base/memory-disk.ts'
+import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { RetentionClock } from '../../base/retention-clock.ts'
 import { buildEndTransactionMarker } from '../../protocol/record-control.ts'
 import { findAborted } from '../log/aborted-index.ts'

@@ -9,7 +9,7 @@ import { describe, expect, test } from 'vitest'
 import { CASE_STEP, casesByEffort } from '../../../test/support/effort.ts'
 import { EngineHistory, type Moment, type OpenEngine } from '../../../test/support/engine-history.ts'
 import { seed } from '../../../test/support/seeds.ts'
-import { MemoryDisk, type PowerCut } from '../../base/memory-disk.ts'
+import { MemoryDisk, type PowerCut } from '../../base/memory/memory-disk.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { named, testFaults } from './fault.contract.ts'
 

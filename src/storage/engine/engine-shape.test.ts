@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
-import { MemoryDisk } from '../../base/memory-disk.ts'
+import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { openBtree } from '../btree/btree.ts'
 import type { Operation } from '../engine.ts'
 import type { BtreeShape, LsmShape } from '../engine-shape.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { CorruptionError } from '../../base/disk.ts'
-import { MemoryDisk } from '../../base/memory-disk.ts'
+import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { type Base, describeBase, formatBase, parseBase, readBase, writeBase } from './base-file.ts'
 
 const BASE: Base = {

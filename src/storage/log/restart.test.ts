@@ -13,7 +13,7 @@ import {
   segmentFiles,
   writeIdentity,
 } from '../../../test/support/one-log.ts'
-import type { MemoryDisk } from '../../base/memory-disk.ts'
+import type { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { buildBatch, readRecords } from '../../protocol/record.ts'
 import { checkDirectory } from '../directory/check.ts'
 import { readBase } from './base-file.ts'

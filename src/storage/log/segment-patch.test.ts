@@ -10,7 +10,7 @@ import {
   segmentFiles,
 } from '../../../test/support/one-log.ts'
 import { readWhole } from '../../base/disk.ts'
-import type { MemoryDisk } from '../../base/memory-disk.ts'
+import type { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { baseOffsetOf } from '../../protocol/record-batch.ts'
 import { patchSegment } from './segment-patch.ts'

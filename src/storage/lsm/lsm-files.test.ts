@@ -4,7 +4,7 @@
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { CorruptionError, readWhole, replaceFile } from '../../base/disk.ts'
-import { MemoryDisk } from '../../base/memory-disk.ts'
+import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { put, texts } from '../engine/engine.contract.ts'
 import { EngineFailedError, type KeyValueEngine } from '../engine.ts'

@@ -4,7 +4,7 @@
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { seed } from '../../../test/support/seeds.ts'
-import { MemoryDisk } from '../../base/memory-disk.ts'
+import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { openMemoryEngine } from '../engine/memory-engine.ts'
 import type { KeyValueEngine, Operation, Scan } from '../engine.ts'

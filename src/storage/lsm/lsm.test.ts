@@ -3,7 +3,7 @@
  */
 import { durableBySync } from '../../../test/support/durable-by-sync.ts'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
-import type { MemoryDisk } from '../../base/memory-disk.ts'
+import type { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { describeDurableEngine } from '../engine/crash.contract.ts'
 import { describeEngine } from '../engine/engine.contract.ts'
 import { openLsm } from './lsm.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { CorruptionError, readWhole } from '../../base/disk.ts'
-import { MemoryDisk } from '../../base/memory-disk.ts'
+import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { describeManifest, Manifest, type ManifestEdit, readManifest } from './manifest.ts'
 
 const FOLDER = '/engine'

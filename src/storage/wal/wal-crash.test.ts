@@ -7,7 +7,7 @@ import { expect, test } from 'vitest'
 import { CASE_STEP, casesByEffort } from '../../../test/support/effort.ts'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { forEachSeed } from '../../../test/support/seeds.ts'
-import { MemoryDisk } from '../../base/memory-disk.ts'
+import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { openWal, type Wal } from './wal.ts'
 

@@ -11,7 +11,7 @@
  * The newest connections are safe, because their requests may still be on the way.
  */
 import type { Socket } from 'node:net'
-import type { LastRequest } from '../http1-server.ts'
+import type { LastRequest } from './http1-server.ts'
 
 const SAFE_SHARE = 0.1
 

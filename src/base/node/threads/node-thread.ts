@@ -4,7 +4,7 @@
  *
  * Invariant: a task that may have ended a thread, by using up its memory, never runs on the event loop.
  */
-import type { Task, Thread } from '../../threads/thread.ts'
+import type { Task, Thread } from '../../thread.ts'
 import { TaskThread, ThreadLostError } from '../task-thread.ts'
 import { programOf } from './programs.ts'
 

@@ -3,7 +3,7 @@
  * of a request and the OpenAPI document follow from it.
  */
 import type * as v from 'valibot'
-import type { HttpRequest, HttpResponse } from '../../../base/http.ts'
+import type { HttpRequest, HttpResponse } from '../../../base/http/http.ts'
 import type { Principal } from '../../../security/authorizer.ts'
 import type { Failure } from '../../api/failure.ts'
 import type { Bus, Host } from './context.ts'

@@ -1,6 +1,6 @@
 import * as v from 'valibot'
 import { expect, test, vi } from 'vitest'
-import { SAME_THREAD, type Thread } from '../../../base/threads/thread.ts'
+import { SAME_THREAD, type Thread } from '../../../base/thread.ts'
 import { type Condition, Filter, filtersSchema } from './filter.ts'
 
 const eventOf = (type: string, data: string) => ({

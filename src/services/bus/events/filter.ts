@@ -8,7 +8,7 @@
  * - CEL runs only in a thread, and only for the events that their attributes do not decide.
  */
 import * as v from 'valibot'
-import type { Thread } from '../../../base/threads/thread.ts'
+import type { Thread } from '../../../base/thread.ts'
 import { matchTask } from '../../../client/records/tasks.ts'
 import type { FilterCondition } from '../../bus-access.ts'
 

@@ -12,7 +12,7 @@
  *   partitions, the topic's own checks see every batch before the first one is sent.
  */
 import * as v from 'valibot'
-import type { HttpRequest } from '../../../base/http.ts'
+import type { HttpRequest } from '../../../base/http/http.ts'
 import type { OutgoingRecord } from '../../../client/producer.ts'
 import { InvalidRecordsError } from '../../../protocol/errors.ts'
 import { buildBatch } from '../../../protocol/record.ts'

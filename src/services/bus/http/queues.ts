@@ -10,7 +10,7 @@
  */
 import * as v from 'valibot'
 import type { Timer } from '../../../base/clock.ts'
-import type { HttpResponse } from '../../../base/http.ts'
+import type { HttpResponse } from '../../../base/http/http.ts'
 import { Operation } from '../../../security/acl.ts'
 import type { Principal } from '../../../security/authorizer.ts'
 import { refusal } from '../../api/failure.ts'

@@ -5,7 +5,7 @@
  * again cannot help.
  */
 import * as v from 'valibot'
-import { type HttpRequest, type HttpResponse, pathOf, queryOf } from '../../../base/http.ts'
+import { type HttpRequest, type HttpResponse, pathOf, queryOf } from '../../../base/http/http.ts'
 import { Place } from '../../../client/offsets.ts'
 import { Operation } from '../../../security/acl.ts'
 import { refusal } from '../../api/failure.ts'

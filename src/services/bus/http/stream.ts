@@ -10,7 +10,7 @@
  * - The client has the position too. So on an error, the stream only says why, and ends.
  */
 import { pause, type Timer } from '../../../base/clock.ts'
-import type { WritePart } from '../../../base/http.ts'
+import type { WritePart } from '../../../base/http/http.ts'
 import { topicErrorOf } from '../../../client/error-response.ts'
 import { Place, requireOffsets } from '../../../client/offsets.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'

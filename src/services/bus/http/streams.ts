@@ -1,5 +1,5 @@
 /** Counts the streams of a broker, and holds what they share: the feeds, and the thread for their filters. */
-import type { Thread } from '../../../base/threads/thread.ts'
+import type { Thread } from '../../../base/thread.ts'
 import type { Principal } from '../../../security/authorizer.ts'
 import { refusal } from '../../api/failure.ts'
 import { limitText } from '../../api/limit-text.ts'

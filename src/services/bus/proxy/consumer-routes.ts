@@ -7,7 +7,7 @@
  *     client ◄───────┴────── settle ──► owner      before the last byte of the response
  */
 import * as v from 'valibot'
-import { type HttpResponse, queryOf, type WritePart } from '../../../base/http.ts'
+import { type HttpResponse, queryOf, type WritePart } from '../../../base/http/http.ts'
 import { LinearPattern, PatternError } from '../../../base/linear-pattern.ts'
 import type { OffsetPlace } from '../../../client/offsets.ts'
 import { keyOf } from '../../../client/topic-partition.ts'

@@ -7,7 +7,7 @@
  *   at most one part and one unfinished record.
  * - All streams share a limited memory for these. A stream ends if it needs more than would stay free.
  */
-import type { HttpResponse, WritePart } from '../../../base/http.ts'
+import type { HttpResponse, WritePart } from '../../../base/http/http.ts'
 import { isJsonArray, type Json, printJson } from '../../../base/json/json-parser.ts'
 import type { OutgoingRecord } from '../../../client/producer.ts'
 import type { RecordPart } from '../../../schemas/wire-format.ts'

@@ -4,7 +4,7 @@
  * Invariant: the whole body is checked before a record is written. From then on, each record has its own
  * result.
  */
-import type { HttpResponse } from '../../../base/http.ts'
+import type { HttpResponse } from '../../../base/http/http.ts'
 import type { Json, JsonParser } from '../../../base/json/json-parser.ts'
 import type { OutgoingRecord } from '../../../client/producer.ts'
 import { KafkaError } from '../../../protocol/errors.ts'

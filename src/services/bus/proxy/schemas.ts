@@ -2,8 +2,8 @@
  * Converts keys and values between JSON and Avro, JSON Schema or Protobuf. The registry finds and registers
  * schemas with the caller's rights, and a thread does all work on payloads.
  */
-import { HttpError } from '../../../base/http.ts'
-import type { Thread } from '../../../base/threads/thread.ts'
+import { HttpError } from '../../../base/http/http.ts'
+import type { Thread } from '../../../base/thread.ts'
 import { decodeTask, encodeTask } from '../../../client/records/tasks.ts'
 import { DEFAULT_LIMITS, type SchemaType } from '../../../schemas/format.ts'
 import { type KeyedSource, nameRecord } from '../../../schemas/tasks.ts'

@@ -2,7 +2,7 @@
  * Holds what the subscriptions on one broker share: memory, connections, the thread of their filters, and a
  * warning.
  */
-import type { Thread } from '../../../base/threads/thread.ts'
+import type { Thread } from '../../../base/thread.ts'
 import type { HealthCheck } from '../../../broker/metrics/health.ts'
 import type { Bus, Host } from '../core/context.ts'
 

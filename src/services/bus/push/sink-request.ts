@@ -6,7 +6,7 @@
  *     binary       the data of the event      in `ce-` headers, which the signature does not cover
  *     raw          the data of the event      left out
  */
-import { isValidHeader } from '../../../base/http-client/http-client.ts'
+import { isValidHeader } from '../../../base/http/http-client.ts'
 import {
   binaryHeadersOf,
   type CloudEvent,

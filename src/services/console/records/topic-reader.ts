@@ -8,9 +8,9 @@
  * - A leader that does not answer makes only its own partitions fail.
  */
 import { waitAtMost, withinTime } from '../../../base/clock.ts'
-import { HttpError } from '../../../base/http.ts'
+import { HttpError } from '../../../base/http/http.ts'
 import { Semaphore } from '../../../base/semaphore.ts'
-import type { Thread } from '../../../base/threads/thread.ts'
+import type { Thread } from '../../../base/thread.ts'
 import type { BrokerConnection, RequestOptions } from '../../../client/broker-connection.ts'
 import { ConnectionError } from '../../../client/connection-error.ts'
 import { topicErrorOf } from '../../../client/error-response.ts'

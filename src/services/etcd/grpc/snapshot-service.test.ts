@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { MemoryDisk } from '../../../base/memory-disk.ts'
+import { MemoryDisk } from '../../../base/memory/memory-disk.ts'
 import { SnapshotReader, verifyChecksum } from '../../../kv/backup/snapshot-reader.ts'
 import { decodeCommand, encodeCommand } from '../../../kv/machine/command.ts'
 import { Machine } from '../../../kv/machine/machine.ts'

@@ -1,5 +1,5 @@
 /** Describes the client of an HTTP request as procedures need it. */
-import type { HttpRequest } from '../../../base/http.ts'
+import type { HttpRequest } from '../../../base/http/http.ts'
 import type { RpcCaller } from '../../../base/rpc.ts'
 
 export function callerOf({ signal }: HttpRequest<Buffer>): RpcCaller {

@@ -3,7 +3,7 @@
  *
  * The table of paths names procedures that the store may lack. They are answered as unimplemented.
  */
-import type { HttpRequest, HttpResponse, WritePart } from '../../../base/http.ts'
+import type { HttpRequest, HttpResponse, WritePart } from '../../../base/http/http.ts'
 import { JsonError, JsonParser } from '../../../base/json/json-parser.ts'
 import { KvError, Status } from '../../../kv/errors.ts'
 import { messageFromJson, messageToJson } from '../../../protocol/protobuf/json-message.ts'

@@ -1,5 +1,5 @@
 /** Answers `/health`, `/livez`, `/readyz` and `/version`, as etcd does. */
-import type { HttpResponse } from '../../../base/http.ts'
+import type { HttpResponse } from '../../../base/http/http.ts'
 import { AlarmType, nameOfAlarm } from '../../../kv/machine/alarms.ts'
 import { ETCD_VERSION } from '../grpc/maintenance-service.ts'
 import type { NodeReadiness, StoreNode } from '../grpc/store-node.ts'

@@ -6,7 +6,7 @@
  * same command that writes.
  */
 import type { Clock } from '../../../base/clock.ts'
-import type { HttpRequest, HttpResponse } from '../../../base/http.ts'
+import type { HttpRequest, HttpResponse } from '../../../base/http/http.ts'
 import type { ClientRights, KvAuthorizer } from '../../../kv/access/kv-authorizer.ts'
 import {
   Compare,

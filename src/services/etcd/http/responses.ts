@@ -1,5 +1,5 @@
 /** Makes answers with JSON, and turns errors into them. */
-import type { HttpResponse } from '../../../base/http.ts'
+import type { HttpResponse } from '../../../base/http/http.ts'
 import { JsonError } from '../../../base/json/json-parser.ts'
 import { Status } from '../../../kv/errors.ts'
 

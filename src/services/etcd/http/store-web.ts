@@ -4,7 +4,7 @@
  * The store starts with the first request for keys. Until then, health, version and metrics are answered
  * without it.
  */
-import { type HttpRequest, type HttpResponse, pathOf, queryOf } from '../../../base/http.ts'
+import { type HttpRequest, type HttpResponse, pathOf, queryOf } from '../../../base/http/http.ts'
 import { ALL_RIGHTS } from '../../../kv/access/kv-authorizer.ts'
 import { KvError, type KvErrorName } from '../../../kv/errors.ts'
 import type { EtcdMethods } from '../grpc/method.ts'

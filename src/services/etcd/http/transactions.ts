@@ -10,7 +10,7 @@
  * Once a commit may have reached the log, its transaction can be neither changed nor rolled back.
  */
 import type { Clock, Timer } from '../../../base/clock.ts'
-import type { HttpRequest, HttpResponse } from '../../../base/http.ts'
+import type { HttpRequest, HttpResponse } from '../../../base/http/http.ts'
 import type { Random } from '../../../base/random.ts'
 import type { ClientRights, KvAuthorizer } from '../../../kv/access/kv-authorizer.ts'
 import { KvError, Status } from '../../../kv/errors.ts'

@@ -1,5 +1,5 @@
 /** Reads the CORS rules of a bucket, and applies them to the requests of web pages (Fetch Standard, §3.3). */
-import { type HttpResponse, isHeaderName } from '../../../base/http.ts'
+import { type HttpResponse, isHeaderName } from '../../../base/http/http.ts'
 import type { CorsRule } from '../state/configuration.ts'
 import { s3Error } from '../state/errors.ts'
 import type { S3Call } from './operation.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { CorruptionError } from '../../../base/disk.ts'
-import { HttpError } from '../../../base/http.ts'
+import { HttpError } from '../../../base/http/http.ts'
 import { silentLogger } from '../../../base/logger.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import { s3Error } from '../state/errors.ts'

@@ -4,7 +4,7 @@
  */
 import { isError } from '../../../base/built-ins.ts'
 import { CorruptionError, hasCode } from '../../../base/disk.ts'
-import { HttpError, type HttpResponse } from '../../../base/http.ts'
+import { HttpError, type HttpResponse } from '../../../base/http/http.ts'
 import { type Logger, logBug } from '../../../base/logger.ts'
 import { Refusal } from '../../../blob-log/blob-log.ts'
 import { KafkaError } from '../../../protocol/errors.ts'

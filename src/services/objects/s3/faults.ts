@@ -1,5 +1,5 @@
 /** Carries out the faults that a test has set for an operation, in the order that Kafka's faults have. */
-import type { HttpRequest, HttpResponse } from '../../../base/http.ts'
+import type { HttpRequest, HttpResponse } from '../../../base/http/http.ts'
 import type { ServiceHost } from '../../service.ts'
 import { type ErrorCode, s3Error } from '../state/errors.ts'
 

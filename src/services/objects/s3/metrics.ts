@@ -2,7 +2,7 @@
  * The metrics of S3's API. Only the table of operations and the statuses give labels to requests, so a client
  * cannot add series. The registry limits those of buckets.
  */
-import type { HttpRequest, HttpResponse } from '../../../base/http.ts'
+import type { HttpRequest, HttpResponse } from '../../../base/http/http.ts'
 import { Histogram, SECONDS_BOUNDS } from '../../../base/metrics.ts'
 import type { S3Context } from './operation.ts'
 

@@ -1,5 +1,5 @@
 /** Describes an operation of the S3 API, and what its handler gets. `operations` is the table of all. */
-import type { HttpResponse } from '../../../base/http.ts'
+import type { HttpResponse } from '../../../base/http/http.ts'
 import type { Principal } from '../../../security/authorizer.ts'
 import type { ServiceHost } from '../../service.ts'
 import type { settings } from '../settings.ts'

@@ -6,7 +6,7 @@
  * - On an open port, such a page can use only a bucket whose CORS rules allow it, and public objects.
  * - A stored page is foreign too, and runs no scripts.
  */
-import type { HttpResponse } from '../../../base/http.ts'
+import type { HttpResponse } from '../../../base/http/http.ts'
 import { isOfOtherSite } from '../../port.ts'
 import type { Right } from './operation.ts'
 import type { S3Request } from './request.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { HttpRequest } from '../../../base/http.ts'
+import type { HttpRequest } from '../../../base/http/http.ts'
 import type { Refusal } from '../../../blob-log/blob-log.ts'
 import { OPERATIONS } from './operations/index.ts'
 import { parseRequest } from './request.ts'

@@ -3,7 +3,7 @@
  *
  * Invariant: a key is the decoded path, byte for byte. It never passes through `URL`, which resolves dots.
  */
-import type { HttpRequest } from '../../../base/http.ts'
+import type { HttpRequest } from '../../../base/http/http.ts'
 import { s3Error } from '../state/errors.ts'
 
 const KEY_BYTES_MAX = 1_024

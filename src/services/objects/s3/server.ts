@@ -5,7 +5,7 @@
  * - Only a handler reads the body. So every refusal before it comes before `100 Continue`.
  * - A request without a signature can only read public objects, unless the port is open to its client.
  */
-import type { HttpRequest, HttpResponse } from '../../../base/http.ts'
+import type { HttpRequest, HttpResponse } from '../../../base/http/http.ts'
 import type { Refusal } from '../../../blob-log/blob-log.ts'
 import { parseEndpoint } from '../../endpoints.ts'
 import type { Configuration, Kind } from '../state/configuration.ts'

@@ -5,7 +5,7 @@
  */
 import { parseXml, XmlElement, XmlText } from '@rgrove/parse-xml'
 import type { TurnBudget } from '../../../base/clock.ts'
-import type { HttpResponse } from '../../../base/http.ts'
+import type { HttpResponse } from '../../../base/http/http.ts'
 import { s3Error } from '../state/errors.ts'
 import type { S3Call } from './operation.ts'
 

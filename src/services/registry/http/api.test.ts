@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import type { HttpRequest, WritePart } from '../../../base/http.ts'
+import type { HttpRequest, WritePart } from '../../../base/http/http.ts'
 import { registryApi } from './api.ts'
 
 test('a long list is made only when the server has room for it', async () => {

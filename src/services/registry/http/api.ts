@@ -9,7 +9,7 @@ import {
   type HttpResponse,
   pathOf,
   queryOf,
-} from '../../../base/http.ts'
+} from '../../../base/http/http.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import { type Routes, routeFinder } from '../../router.ts'
 import type { ServiceHost } from '../../service.ts'

@@ -1,7 +1,7 @@
 /** A request of the API as its route sees it: who asks, the parameters, and the body. */
 import { isUtf8 } from 'node:buffer'
 import type { TurnBudget } from '../../../base/clock.ts'
-import type { HttpRequest } from '../../../base/http.ts'
+import type { HttpRequest } from '../../../base/http/http.ts'
 import type { Fault } from '../../../schemas/tasks.ts'
 import type { SchemaStore } from '../log/store.ts'
 import { Code, limitError, RegistryError } from '../state/errors.ts'

@@ -4,7 +4,7 @@
  * Invariant: a client on another machine always needs a key. So the port does not open to the network when
  * its last key is deleted.
  */
-import type { HttpRequest } from '../../../../base/http.ts'
+import type { HttpRequest } from '../../../../base/http/http.ts'
 import { canonicalIp, isLoopbackIp } from '../../../../base/ip-address.ts'
 import type { ServiceHost } from '../../../service.ts'
 import { s3Error } from '../../state/errors.ts'

@@ -7,7 +7,7 @@
  *   `x-amz-copy-source`, and read any object.
  * - While `KeyLookup.isOpen`, only the syntax and the expiry of a URL are checked.
  */
-import { isHeaderName } from '../../../../base/http.ts'
+import { isHeaderName } from '../../../../base/http/http.ts'
 import { s3Error } from '../../state/errors.ts'
 import type { KeyLookup } from './access-keys.ts'
 import { type SignedRequest, textsV2, textsV4, utf8BytesOf } from './canonical.ts'

@@ -3,7 +3,7 @@
  *
  * Invariant: every stored value is valid in a response. Otherwise an object could be written but never read.
  */
-import { isHeaderName } from '../../../../base/http.ts'
+import { isHeaderName } from '../../../../base/http/http.ts'
 import type { ReadConditions, WriteConditions } from '../../state/conditions.ts'
 import { s3Error } from '../../state/errors.ts'
 import type { Attributes, Checksum, Tags } from '../../state/model.ts'

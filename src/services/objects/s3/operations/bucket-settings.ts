@@ -2,7 +2,7 @@
  * Reads and changes the settings of a bucket: tags, versioning, CORS and policy. Tools also ask for settings
  * that we lack, and get the answer that Amazon has for a bucket without them. Setting those is refused.
  */
-import type { HttpResponse } from '../../../../base/http.ts'
+import type { HttpResponse } from '../../../../base/http/http.ts'
 import type { Configuration, ConfigurationChange } from '../../state/configuration.ts'
 import { type ErrorCode, s3Error } from '../../state/errors.ts'
 import { corsFields, readCors } from '../cors.ts'

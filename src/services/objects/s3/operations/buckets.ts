@@ -1,5 +1,5 @@
 /** Creates, finds, lists and deletes buckets. Buckets have no regions, so a client may name any. */
-import type { HttpResponse } from '../../../../base/http.ts'
+import type { HttpResponse } from '../../../../base/http/http.ts'
 import { isS3Error, s3Error } from '../../state/errors.ts'
 import { createBucket, deleteBucket, requireBucketName } from '../../store/buckets.ts'
 import { awaitEvents } from '../../store/relay.ts'

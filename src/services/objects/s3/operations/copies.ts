@@ -3,7 +3,7 @@
  * other streams from one view of the source, so a change of the source meanwhile does not reach it.
  */
 import { waitAtMost } from '../../../../base/clock.ts'
-import type { HttpResponse, WritePart } from '../../../../base/http.ts'
+import type { HttpResponse, WritePart } from '../../../../base/http/http.ts'
 import { failed, isModified } from '../../state/conditions.ts'
 import { s3Error } from '../../state/errors.ts'
 import type { BucketReader } from '../../state/machine.ts'

@@ -5,7 +5,7 @@
  * - The headers and the bytes of a response come from one view of the bucket, which is always closed.
  * - The first bytes are read before the status is sent. If a later read fails, the connection is reset.
  */
-import type { HttpResponse } from '../../../../base/http.ts'
+import type { HttpResponse } from '../../../../base/http/http.ts'
 import { isModified } from '../../state/conditions.ts'
 import { s3Error } from '../../state/errors.ts'
 import type { BucketReader } from '../../state/machine.ts'

@@ -1,5 +1,5 @@
 /** Lists the objects, versions and uploads of a bucket. Each page shows the bucket at one moment. */
-import type { HttpResponse } from '../../../../base/http.ts'
+import type { HttpResponse } from '../../../../base/http/http.ts'
 import { s3Error } from '../../state/errors.ts'
 import type { Page } from '../../state/listing.ts'
 import { type Version, versionIdOf } from '../../state/model.ts'

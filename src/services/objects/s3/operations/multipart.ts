@@ -2,7 +2,7 @@
  * Multipart uploads. The broker that gets a completion checks the parts and computes the ETag and the
  * checksum. So the leader's command stays short.
  */
-import type { HttpResponse } from '../../../../base/http.ts'
+import type { HttpResponse } from '../../../../base/http/http.ts'
 import { createHash } from '../../../../security/hashes.ts'
 import { isS3Error, s3Error } from '../../state/errors.ts'
 import type { BucketReader } from '../../state/machine.ts'

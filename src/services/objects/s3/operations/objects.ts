@@ -1,5 +1,5 @@
 /** Writes, deletes and tags objects. Each change is one command, which also checks its condition. */
-import type { HttpResponse } from '../../../../base/http.ts'
+import type { HttpResponse } from '../../../../base/http/http.ts'
 import { forEachConcurrently } from '../../../../base/semaphore.ts'
 import { requireWritable } from '../../state/conditions.ts'
 import { isS3Error } from '../../state/errors.ts'

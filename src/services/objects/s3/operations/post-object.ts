@@ -3,7 +3,7 @@
  *
  * Invariant: no byte is stored before the signature, the policy and the right of the signer are checked.
  */
-import type { HttpResponse } from '../../../../base/http.ts'
+import type { HttpResponse } from '../../../../base/http/http.ts'
 import { s3Error } from '../../state/errors.ts'
 import type { Found } from '../../state/objects.ts'
 import { authenticateForm, checkPolicy } from '../auth/form-policy.ts'

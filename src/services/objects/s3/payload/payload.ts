@@ -8,7 +8,7 @@
  * - Each hash is computed once, and only if somebody needs it.
  */
 import type { TurnBudget } from '../../../../base/clock.ts'
-import type { HttpBody } from '../../../../base/http.ts'
+import type { HttpBody } from '../../../../base/http/http.ts'
 import { s3Error } from '../../state/errors.ts'
 import type { ChecksumAlgorithm } from '../../state/model.ts'
 import type { Signed } from '../auth/authenticate.ts'

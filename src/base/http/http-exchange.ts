@@ -6,7 +6,7 @@
  * - The function of a body is called exactly once, even if nobody reads what it writes.
  * - A client never gets a complete response whose body has failed, or has another length than announced.
  */
-import type { TurnBudget } from './clock.ts'
+import type { TurnBudget } from '../clock.ts'
 import { type HttpBody, HttpError, type HttpResponse, isHeaderName, type WritePart } from './http.ts'
 
 const NOTHING: Buffer = Buffer.alloc(0)

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
-import { type Disk, readIfExists, readWhole, replaceFile } from './disk.ts'
+import { type Disk, readIfExists, readWhole, replaceFile } from '../disk.ts'
+import { SeededRandom } from '../random.ts'
 import { DeadDiskError, MemoryDisk, type PowerCut } from './memory-disk.ts'
-import { SeededRandom } from './random.ts'
 
 const text = (value: string) => [Buffer.from(value)]
 

@@ -19,14 +19,14 @@ import {
   LockedError,
   type LockOptions,
   type OpenOptions,
-} from './disk.ts'
-import { DiskFaults, type FaultRule, type OperationKind, systemError } from './memory/disk-faults.ts'
-import { type FileHost, MemoryFile } from './memory/memory-file.ts'
-import { FileNode, FolderNode, type MemoryNode } from './memory/memory-node.ts'
-import { type PowerCut, surviving } from './memory/power-cut.ts'
+} from '../disk.ts'
+import { DiskFaults, type FaultRule, type OperationKind, systemError } from './disk-faults.ts'
+import { type FileHost, MemoryFile } from './memory-file.ts'
+import { FileNode, FolderNode, type MemoryNode } from './memory-node.ts'
+import { type PowerCut, surviving } from './power-cut.ts'
 
-export type { FaultRule, OperationKind } from './memory/disk-faults.ts'
-export type { PowerCut } from './memory/power-cut.ts'
+export type { FaultRule, OperationKind } from './disk-faults.ts'
+export type { PowerCut } from './power-cut.ts'
 
 export interface MemoryDiskOptions {
   /** Folders that the disk contains from the start. Their names are already synced. */

@@ -1,13 +1,14 @@
 /**
- * The interface to a server that speaks HTTP/1.1, HTTP/2 and gRPC on one port. `base/node/node-http-server`
- * implements it with sockets, and `test/support/memory-http-server` for a network in memory.
+ * The interface to a server that speaks HTTP/1.1, HTTP/2 and gRPC on one port.
+ * `base/node/http/node-http-server` implements it with sockets, and `test/support/memory-http-server` for a
+ * network in memory.
  *
  * A handler sees the same request with both versions of HTTP. Bodies are streams in both directions, so the
  * memory for a request does not depend on their size.
  */
-import type { Address, AdmitConnection, Listener } from './network.ts'
-import type { RpcLimits, RpcMethods } from './rpc.ts'
-import type { TlsServer } from './tls.ts'
+import type { Address, AdmitConnection, Listener } from '../network.ts'
+import type { RpcLimits, RpcMethods } from '../rpc.ts'
+import type { TlsServer } from '../tls.ts'
 
 /** A request. With `HttpRequest<Buffer>`, its whole body has been read already. */
 export interface HttpRequest<Body = HttpBody> {

@@ -5,10 +5,10 @@
  * one may take any time, unless its client stalls while the handler waits.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import type { Clock } from '../clock.ts'
-import { HttpError } from '../http.ts'
-import { type BodySource, refusalOf } from '../http-exchange.ts'
-import { STALL_CHECK_MS, StallWatch } from '../stall-watch.ts'
+import type { Clock } from '../../clock.ts'
+import { HttpError } from '../../http/http.ts'
+import { type BodySource, refusalOf } from '../../http/http-exchange.ts'
+import { STALL_CHECK_MS, StallWatch } from '../../stall-watch.ts'
 
 /** The limits that the bodies of one server share. */
 export interface Http1Bodies {

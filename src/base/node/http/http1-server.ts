@@ -9,19 +9,31 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
-import { freeNow } from '../buffer-pool.ts'
-import { subjectNameOf } from '../certificates/subject-name.ts'
-import { type Clock, TurnBudget } from '../clock.ts'
-import { HTTP1_CONNECTIONS_MAX, type Http1Limits, type HttpHandler, type HttpResponse } from '../http.ts'
-import { type BodySink, bodyOf, type Reply, replyOf, responseTo, streamBody } from '../http-exchange.ts'
-import { MemoryAccount, MemoryPool } from '../memory-pool.ts'
-import { CERTIFICATE_SUBJECT, CLIENT_HOST, STREAMING_BYTES } from '../rpc.ts'
-import { STALL_CHECK_MS, StallWatch } from '../stall-watch.ts'
-import { TurnQueue } from '../turn-queue.ts'
-import { TinyPieces } from './http/tiny-pieces.ts'
+import { freeNow } from '../../buffer-pool.ts'
+import { subjectNameOf } from '../../certificates/subject-name.ts'
+import { type Clock, TurnBudget } from '../../clock.ts'
+import {
+  HTTP1_CONNECTIONS_MAX,
+  type Http1Limits,
+  type HttpHandler,
+  type HttpResponse,
+} from '../../http/http.ts'
+import {
+  type BodySink,
+  bodyOf,
+  type Reply,
+  replyOf,
+  responseTo,
+  streamBody,
+} from '../../http/http-exchange.ts'
+import { MemoryAccount, MemoryPool } from '../../memory-pool.ts'
+import { CERTIFICATE_SUBJECT, CLIENT_HOST, STREAMING_BYTES } from '../../rpc.ts'
+import { STALL_CHECK_MS, StallWatch } from '../../stall-watch.ts'
+import { TurnQueue } from '../../turn-queue.ts'
+import { NodeClock } from '../node-clock.ts'
+import { afterTick } from '../time/real-time.ts'
 import { type Http1Bodies, Http1Body } from './http1-body.ts'
-import { NodeClock } from './node-clock.ts'
-import { afterTick } from './time/real-time.ts'
+import { TinyPieces } from './tiny-pieces.ts'
 
 export interface Http1ServerLimits extends Http1Limits {
   /** Maximum size of the whole bodies of all requests that are under way. */

@@ -2,8 +2,8 @@
  * Kafka's broker settings for consumer groups (KIP-848), share groups (KIP-932) and streams groups
  * (KIP-1071). Most are the default or a bound of a setting that one group can have (`group-settings`).
  */
-import { HEARTBEAT_SETTINGS, STREAMS_SETTINGS } from '../../../coordinator/groups/group-settings.ts'
-import { int, list, string } from '../setting.ts'
+import { HEARTBEAT_SETTINGS, STREAMS_SETTINGS } from '../../coordinator/groups/group-settings.ts'
+import { int, list, string } from './setting.ts'
 import { shareSettings } from './share-settings.ts'
 
 /** Returns the settings that all types have, under the names of one. */

@@ -1,7 +1,7 @@
 /**
  * The broker settings that only share groups have: for deliveries, dead letters and `__share_group_state`.
  */
-import { boolean, int, short, string } from '../setting.ts'
+import { boolean, int, short, string } from './setting.ts'
 
 const bound = (word: string, name: string) => `${word} share.${name} that a group can set.`
 const ofTopic = (what: string) => `${what} of the topic __share_group_state, when the broker creates it.`

@@ -9,7 +9,6 @@
  * - No redirect is followed, so a secret reaches only the server for which it is meant.
  */
 import type { Clock, Timer } from '../clock.ts'
-import { isHeaderName } from '../http.ts'
 import {
   type Address,
   addressOfUrl,
@@ -18,6 +17,7 @@ import {
   type Network,
 } from '../network.ts'
 import type { TlsClient, TlsContext } from '../tls.ts'
+import { isHeaderName } from './http.ts'
 import { type IncomingResponse, ResponseParser } from './response-parser.ts'
 
 export interface OutgoingRequest {

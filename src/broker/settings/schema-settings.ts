@@ -3,9 +3,9 @@
  * Confluent's and Redpanda's, so that existing scripts work. Apache Kafka has none of them, so
  * DescribeConfigs lists only those that a topic has set.
  */
-import { FeatureLevel } from '../../../cluster/metadata/feature-level.ts'
-import type { Metadata } from '../../../cluster/metadata/metadata.ts'
-import { boolean, string } from '../setting.ts'
+import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
+import type { Metadata } from '../../cluster/metadata/metadata.ts'
+import { boolean, string } from './setting.ts'
 
 /** The subject under which the schema of a key or a value must be registered. */
 export type SubjectStrategy = 'TopicName' | 'RecordName' | 'TopicRecordName'

@@ -3,10 +3,12 @@
  * HTTP/1.1 and HTTP/2, and with `MemoryHttpServer`.
  */
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { admitAll } from '../../test/support/admit-all.ts'
-import { ManualClock } from '../../test/support/manual-clock.ts'
-import { PortClient, type SentHeaders } from '../../test/support/port-client.ts'
-import type { Clock } from './clock.ts'
+import { admitAll } from '../../../test/support/admit-all.ts'
+import { ManualClock } from '../../../test/support/manual-clock.ts'
+import { PortClient, type SentHeaders } from '../../../test/support/port-client.ts'
+import type { Clock } from '../clock.ts'
+import type { Address, Network } from '../network.ts'
+import { DEFAULT_RPC_LIMITS, type RpcMethod } from '../rpc.ts'
 import {
   HttpError,
   type HttpHandler,
@@ -15,8 +17,6 @@ import {
   type ServeOptions,
   type WritePart,
 } from './http.ts'
-import type { Address, Network } from './network.ts'
-import { DEFAULT_RPC_LIMITS, type RpcMethod } from './rpc.ts'
 
 /** A request and its response, as a client sees them. */
 export type Exchange = Pick<

@@ -5,12 +5,12 @@
  * may be missing, because it would remember the answer (RFC 2308).
  */
 import { Resolver } from 'node:dns/promises'
-import type { DnsOptions, DnsRecord, DnsRecords } from '../../certificates/dns-records.ts'
-import { type Clock, waitAtMost } from '../../clock.ts'
-import { hasCode } from '../../disk.ts'
-import { formatAddress } from '../../network.ts'
-import { runQuietly } from '../foreground-process.ts'
-import { lookUpHost } from '../host-lookup.ts'
+import type { DnsOptions, DnsRecord, DnsRecords } from '../certificates/dns-records.ts'
+import { type Clock, waitAtMost } from '../clock.ts'
+import { hasCode } from '../disk.ts'
+import { formatAddress } from '../network.ts'
+import { runQuietly } from './foreground-process.ts'
+import { lookUpHost } from './host-lookup.ts'
 
 const COMMAND_MS_MAX = 120_000
 const VISIBLE_MS_MAX = 300_000

@@ -5,17 +5,17 @@
  * The libraries are loaded when the first client connects, because most brokers have no such clients.
  */
 import { createServer, type Server, type Socket } from 'node:net'
-import type { Clock } from '../clock.ts'
-import type { GrpcServer } from '../grpc/grpc-server.ts'
-import type { Http2Options, HttpHandler, HttpServer, ServeOptions } from '../http.ts'
-import type { Address, Listener } from '../network.ts'
-import { admitSocket } from './admitted-socket.ts'
-import { Evictions } from './http/evictions.ts'
+import type { Clock } from '../../clock.ts'
+import type { GrpcServer } from '../../grpc/grpc-server.ts'
+import type { Http2Options, HttpHandler, HttpServer, ServeOptions } from '../../http/http.ts'
+import type { Address, Listener } from '../../network.ts'
+import { admitSocket } from '../admitted-socket.ts'
+import { bindAddressOf } from '../name-cache.ts'
+import { NodeClock } from '../node-clock.ts'
+import { NodeNetwork } from '../node-network.ts'
+import { TlsAcceptor } from '../tls-acceptor.ts'
+import { Evictions } from './evictions.ts'
 import { Http1Server, type Http1ServerLimits } from './http1-server.ts'
-import { bindAddressOf } from './name-cache.ts'
-import { NodeClock } from './node-clock.ts'
-import { NodeNetwork } from './node-network.ts'
-import { TlsAcceptor } from './tls-acceptor.ts'
 
 /** Beginning of a connection with HTTP/2, which gRPC uses. No request of HTTP/1.1 begins like this. */
 const HTTP2_START = Buffer.from('PRI * HTTP/2.0')
@@ -165,6 +165,6 @@ async function openHttp2(
   clock: Clock = new NodeClock(),
 ): Promise<GrpcServer> {
   const { methods, limits } = await open()
-  const { GrpcServer } = await import('../grpc/grpc-server.ts')
+  const { GrpcServer } = await import('../../grpc/grpc-server.ts')
   return new GrpcServer(methods, clock, limits, handler)
 }
