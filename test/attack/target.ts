@@ -257,7 +257,7 @@ export function* servedVersions(): Generator<{ api: (typeof handlers)[number]['a
   }
 }
 
-function parseLog(text: string): LogLine[] {
+export function parseLog(text: string): LogLine[] {
   return text
     .split('\n')
     .filter(line => line.startsWith('{'))

@@ -1,0 +1,159 @@
+/**
+ * Sends generated hostile requests to brokers with large state and a heap of 512 MiB: each request alone, and
+ * then 500 copies at once.
+ *
+ *     npm run hostile                 a sample; checks survival, memory and counted work
+ *     npm run hostile -- --long       all requests; also checks the CPU time of the longest turn
+ *
+ * `--suite` and `--only` choose suites and requests by a regular expression, `--sample` sets the number of
+ * requests for each suite, `--copies 1` leaves out the floods, and `--sources` tests another checkout.
+ *
+ * The last line of the output is `N passed, N failed`.
+ */
+import { setMaxListeners } from 'node:events'
+import { readFileSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { parseArgs } from 'node:util'
+import { isServing } from '../../compat-tests/support/broker.ts'
+import { lastLines, until } from '../../compat-tests/support/process.ts'
+import { currentBuild } from '../../scripts/current-build.mjs'
+import { SeededRandom } from '../../src/base/random.ts'
+import { findDefects } from '../attack/log-defects.ts'
+import { parseLog } from '../attack/target.ts'
+import { measured, Report } from '../crash/report.ts'
+import { commitSeed } from '../support/commit.ts'
+import type { Usage } from './probe.ts'
+import { type ProbedBroker, startProbedBroker } from './probed-broker.ts'
+import type { HostileRequest, HostileSuite } from './suite.ts'
+
+const SUITES: readonly HostileSuite[] = []
+
+const TURN_CPU_MS_MAX = 250
+const TURN_CPU_MS_TARGET = 20
+const TURN_ALLOCATED_BYTES_MAX = 256 << 20
+const EXTERNAL_BYTES_MAX = 1 << 30
+/** A round ends early when the broker has worked this long, or has been idle twice for `POLL_MS`. */
+const ROUND_CPU_MS_MAX = 2_000
+const POLL_MS = 150
+const IDLE_CPU_MS = 15
+
+const { values } = parseArgs({
+  options: {
+    long: { type: 'boolean', default: false },
+    suite: { type: 'string', default: '' },
+    only: { type: 'string', default: '' },
+    sample: { type: 'string' },
+    copies: { type: 'string', default: '500' },
+    seed: { type: 'string', default: String(commitSeed) },
+    sources: { type: 'string' },
+  },
+})
+const report = new Report()
+const mebibytes = (bytes: number) => `${Math.round(bytes / 2 ** 20)} MiB`
+/** The longest turn of each request that was sent alone. */
+const turnsMs: number[] = []
+
+if (!values.sources) currentBuild()
+for (const suite of SUITES) if (new RegExp(values.suite).test(suite.name)) await runSuite(suite)
+const withinTarget = turnsMs.filter(ms => ms <= TURN_CPU_MS_TARGET).length
+console.log(
+  `seed ${values.seed}: ${withinTarget} of ${turnsMs.length} requests had no turn above ${TURN_CPU_MS_TARGET} ms; ` +
+    `the longest took ${Math.round(Math.max(0, ...turnsMs))} ms`,
+)
+process.exit(report.finish())
+
+async function runSuite(suite: HostileSuite): Promise<void> {
+  const start = async () => {
+    const { sources } = values
+    const broker = await startProbedBroker({ ...(await suite.options()), ...(sources && { sources }) })
+    return { broker, requests: await suite.generate(broker) }
+  }
+  let target = await start()
+  for (const index of choose(target.requests)) {
+    const request = target.requests[index]!
+    const name = `${suite.name}: ${request.name}`
+    try {
+      await runRequest(target.broker, request, name)
+    } catch (error) {
+      report.fail(name, [
+        `the broker has ended or hangs: ${error}`,
+        lastLines(target.broker.logFile).slice(-2_000),
+      ])
+      await target.broker.remove()
+      target = await start()
+    }
+  }
+  const log = parseLog(readFileSync(target.broker.logFile, 'utf8'))
+  report.judge(`${suite.name}: the log shows no defect`, findDefects(log))
+  await target.broker.stop()
+  await target.broker.remove()
+}
+
+/** Returns the indexes of the requests to send. */
+function choose(requests: readonly HostileRequest[]): number[] {
+  const only = new RegExp(values.only)
+  const indexes = [...requests.keys()].filter(index => only.test(requests[index]!.name))
+  const count = Number(values.sample ?? (values.long || values.only ? Infinity : 15))
+  const random = new SeededRandom(Number(values.seed))
+  while (indexes.length > count) indexes.splice(random.below(indexes.length), 1)
+  return indexes
+}
+
+async function runRequest(broker: ProbedBroker, request: HostileRequest, name: string): Promise<void> {
+  const problems = new Set<string>()
+  const figures: string[] = []
+  for (const copies of new Set([1, Number(values.copies)])) {
+    const readings = await runRound(broker, request, copies, problems)
+    const peak = (key: keyof Usage) => Math.max(...readings.map(usage => usage[key]))
+    const turnMs = Math.round(peak('turnCpuMsMax'))
+    const cpuMs = Math.round(readings.reduce((sum, usage) => sum + usage.cpuMs, 0))
+    if (copies === 1) turnsMs.push(turnMs)
+    figures.push(
+      `×${copies}: turn ${turnMs} of ${cpuMs} ms, heap ${mebibytes(peak('heapBytesMax'))}, ` +
+        `buffers ${mebibytes(peak('externalBytesMax'))}`,
+    )
+    if (values.long && turnMs > TURN_CPU_MS_MAX)
+      problems.add(measured(`×${copies}: a turn took ${turnMs} ms`))
+    if (peak('turnAllocatedBytesMax') > TURN_ALLOCATED_BYTES_MAX)
+      problems.add(`×${copies}: a turn allocated ${mebibytes(peak('turnAllocatedBytesMax'))}`)
+    if (peak('externalBytesMax') > EXTERNAL_BYTES_MAX)
+      problems.add(`×${copies}: buffers took ${mebibytes(peak('externalBytesMax'))}`)
+  }
+  report.judge(`${name} (${figures.join('; ')})`, [...problems])
+}
+
+/** Sends copies of a request at once. Throws unless the broker serves another client afterwards. */
+async function runRound(
+  broker: ProbedBroker,
+  request: HostileRequest,
+  copies: number,
+  problems: Set<string>,
+) {
+  await request.prepare?.()
+  await broker.takeUsage()
+  const round = new AbortController()
+  setMaxListeners(0, round.signal)
+  const send = () =>
+    request.send(round.signal).catch(error => round.signal.aborted || problems.add(`${error}`))
+  const answered = Promise.all(Array.from({ length: copies }, send))
+  const readings: Usage[] = []
+  try {
+    // Some requests rightly wait for ever, such as long polls.
+    for (let cpuMs = 0, idlePolls = 0; cpuMs < ROUND_CPU_MS_MAX && idlePolls < 2; ) {
+      if (await Promise.race([answered, sleep(POLL_MS)])) break
+      const usage = await broker.takeUsage()
+      readings.push(usage)
+      cpuMs += usage.cpuMs
+      idlePolls = usage.cpuMs < IDLE_CPU_MS ? idlePolls + 1 : 0
+    }
+  } finally {
+    round.abort()
+  }
+  const isServed = async () => {
+    const isUp = await isServing(broker.host, broker.port)
+    readings.push(await broker.takeUsage())
+    return isUp
+  }
+  await until('the broker to serve another client', isServed, 60_000)
+  return readings
+}
