@@ -222,7 +222,7 @@ test('lz4: a frame of many blocks is refused before it is decompressed', () => {
     Buffer.alloc(4),
   ])
   const before = process.memoryUsage()
-  expect(() => decompress(Compression.lz4, frame)).toThrow(`up to ${32 * MIB + 65_536} bytes`)
+  expect(() => decompress(Compression.lz4, frame)).toThrow(`more than the ${32 * MIB} bytes`)
   expect(process.memoryUsage().external - before.external).toBeLessThan(MIB)
 })
 

@@ -5,7 +5,7 @@
  * The size of the output is limited, both in bytes and relative to the size of the input. The limits do not
  * rely on the size that the input announces. They take effect before or during decompression.
  * `decompressAside` uses Node's thread pool for large inputs, with the same limits and errors. It
- * decompresses small inputs synchronously.
+ * decompresses synchronously only if both the input and the output are small.
  *
  * docs/decisions/0003-compression-codecs.md explains the choice of libraries.
  */
@@ -17,7 +17,9 @@ import {
   compressSnappyAside,
   decompressSnappy,
   decompressSnappyAside,
+  hasManySnappyBlocks,
 } from './compression/snappy.ts'
+import { withFittingWindows } from './compression/zstd.ts'
 import { KafkaError, LimitError } from './errors.ts'
 
 export const Compression = { none: 0, gzip: 1, snappy: 2, lz4: 3, zstd: 4 } as const
@@ -52,6 +54,12 @@ const RATIO_FREE_BYTES = 1024 * 1024
  */
 const ASIDE_BYTES_MIN = 4096
 
+/** The largest input and output of `decompressIfSmall`. They take about half a millisecond. */
+export const SMALL_INPUT_BYTES = 64 << 10
+const SMALL_OUTPUT_BYTES = 256 << 10
+/** Each chunk of output is a round trip to the thread pool. */
+const ASIDE_CHUNK_BYTES_MIN = 64 << 10
+
 interface Codec {
   readonly name: CompressionName
   compress(bytes: Buffer, level: number | undefined): Buffer
@@ -74,7 +82,9 @@ const CODECS: readonly Codec[] = [
     compressAside: (bytes, level) => settled(done => zlib().gzip(bytes, gzipOptions(level), done)),
     decompress: (bytes, outputBytesMax) => zlib().gunzipSync(bytes, inflateOptions(bytes, outputBytesMax)),
     decompressAside: (bytes, outputBytesMax) =>
-      settled(done => zlib().gunzip(bytes, inflateOptions(bytes, outputBytesMax), done)),
+      settled(done =>
+        zlib().gunzip(bytes, inflateOptions(bytes, outputBytesMax, ASIDE_CHUNK_BYTES_MIN), done),
+      ),
   },
   {
     name: 'snappy',
@@ -99,9 +109,14 @@ const CODECS: readonly Codec[] = [
     compressAside: (bytes, level) =>
       settled(done => zlib().zstdCompress(bytes, zstdOptions(bytes, level), done)),
     decompress: (bytes, outputBytesMax) =>
-      zlib().zstdDecompressSync(bytes, inflateOptions(bytes, outputBytesMax)),
-    decompressAside: (bytes, outputBytesMax) =>
-      settled(done => zlib().zstdDecompress(bytes, inflateOptions(bytes, outputBytesMax), done)),
+      zlib().zstdDecompressSync(
+        withFittingWindows(bytes, outputBytesMax),
+        inflateOptions(bytes, outputBytesMax),
+      ),
+    decompressAside: (bytes, outputBytesMax) => {
+      const options = inflateOptions(bytes, outputBytesMax, ASIDE_CHUNK_BYTES_MIN)
+      return settled(done => zlib().zstdDecompress(withFittingWindows(bytes, outputBytesMax), options, done))
+    },
   },
 ]
 
@@ -132,6 +147,28 @@ export function decompress(codec: number, bytes: Buffer, limits: InflateLimits =
 }
 
 /**
+ * Does the same as `decompress` if that is quick enough for the event loop, and otherwise returns undefined.
+ * The size of the input does not reveal that of the output, so this function tries, and gives up early.
+ */
+export function decompressIfSmall(
+  codec: number,
+  bytes: Buffer,
+  limits: InflateLimits = INFLATE_LIMITS,
+): Buffer | undefined {
+  if (bytes.length > SMALL_INPUT_BYTES) return undefined
+  if (codec === Compression.snappy && hasManySnappyBlocks(bytes)) return undefined
+  if (limits.outputBytesMax <= SMALL_OUTPUT_BYTES) return decompress(codec, bytes, limits)
+  const { name, decompress: run } = requireCodec(codec)
+  try {
+    return run(bytes, SMALL_OUTPUT_BYTES)
+  } catch (error) {
+    const refusal = refusalOf(error, name, bytes, limits)
+    if (refusal instanceof LimitError) return undefined
+    throw refusal
+  }
+}
+
+/**
  * Does the same as `decompress`, but without blocking the event loop. Another thread reads `bytes`. Until the
  * promise settles, the caller may also read `bytes` or send them to a client, but must not change them or
  * return their buffer to a pool.
@@ -141,7 +178,8 @@ export async function decompressAside(
   bytes: Buffer,
   limits: InflateLimits = INFLATE_LIMITS,
 ): Promise<Buffer> {
-  if (bytes.length < ASIDE_BYTES_MIN) return decompress(codec, bytes, limits)
+  const small = bytes.length < ASIDE_BYTES_MIN && decompressIfSmall(codec, bytes, limits)
+  if (small) return small
   const { name, decompressAside: run } = requireCodec(codec)
   try {
     return await run(bytes, outputBytesMaxOf(bytes, limits))
@@ -210,8 +248,8 @@ interface InflateOptions {
  * Makes the chunks for the output four times as large as the input. The output of most batches then fits into
  * one chunk, and no chunks have to be joined.
  */
-function inflateOptions(bytes: Buffer, outputBytesMax: number): InflateOptions {
-  const chunkSize = Math.min(Math.max(1024, bytes.length * 4), 1024 * 1024)
+function inflateOptions(bytes: Buffer, outputBytesMax: number, chunkBytesMin = 1024): InflateOptions {
+  const chunkSize = Math.min(Math.max(chunkBytesMin, bytes.length * 4), 1024 * 1024)
   return { maxOutputLength: outputBytesMax, chunkSize }
 }
 

@@ -8,9 +8,9 @@
  * header. We read all frames, including those whose blocks refer to previous blocks. The library checks all
  * checksums and the content size.
  *
- * The library cannot limit the size of its output. But no decompressed block is larger than the block size in
- * the header of the frame, or larger than 255 times the compressed block. So an upper limit for the size of
- * the output is known before anything is decompressed.
+ * The library cannot limit its output, and it clears a buffer of the declared block size for every frame. Go
+ * clients declare 4 MiB for a batch of a few hundred bytes. So the blocks are measured first, which needs
+ * only their tokens, and the library gets a header with the smallest block size that holds them.
  */
 import { KafkaError } from '../errors.ts'
 import { nativeLibrary } from './native-library.ts'
@@ -24,7 +24,11 @@ const CONTENT_SIZE = 0x08
 const CONTENT_CHECKSUM = 0x04
 const RESERVED_OR_DICTIONARY = 0x03
 const STORED = 0x8000_0000
-const RATIO_MAX = 255
+const BLOCK_SIZE_AT = 5
+/** The header's byte for blocks of 64 KiB, the smallest size. Each step of 0x10 quadruples the size. */
+const SMALLEST_BLOCKS = 0x40
+const LARGEST_BLOCKS = 0x70
+const MATCH_BYTES_MIN = 4
 
 const WRITTEN_HEADER = Buffer.from('04224d18604082', 'hex')
 const WRITTEN_BLOCK_BYTES = 64 * 1024
@@ -65,56 +69,125 @@ function joinFrames(frames: readonly Buffer[]): Buffer {
 }
 
 export function decompressLz4(bytes: Buffer, outputBytesMax: number): Buffer {
-  checkFrame(bytes, outputBytesMax)
-  const output = library().decompressFrameSync(bytes)
-  requireWithin(output.length, outputBytesMax)
-  return output
+  return library().decompressFrameSync(checkedFrame(bytes, outputBytesMax))
 }
 
 export async function decompressLz4Aside(bytes: Buffer, outputBytesMax: number): Promise<Buffer> {
-  checkFrame(bytes, outputBytesMax)
-  const output = await library().decompressFrame(bytes)
-  requireWithin(output.length, outputBytesMax)
-  return output
+  return library().decompressFrame(checkedFrame(bytes, outputBytesMax))
 }
 
 /**
- * Checks that the bytes are one complete frame, and that all blocks except the last one stay within the limit
- * for the output. The last block is rarely full, so its size is known only after decompression. So the output
- * may exceed the limit by up to 4 MiB, the largest size of a block, before it is refused.
+ * Checks that the bytes are one complete frame whose content stays within the limit. Returns the frame with
+ * the smallest block size that fits.
  */
-function checkFrame(bytes: Buffer, outputBytesMax: number): void {
+function checkedFrame(bytes: Buffer, outputBytesMax: number): Buffer {
   if (bytes.length < 7 || bytes.readUInt32LE(0) !== MAGIC) fail('no frame')
   const flags = bytes[4]!
   if ((flags & VERSION_MASK) !== VERSION || flags & RESERVED_OR_DICTIONARY) {
     fail(`flags ${flags} are not supported`)
   }
-  const blockBytesMax = 1 << (8 + 2 * ((bytes[5]! >>> 4) & 7))
-  const blockChecksumBytes = flags & BLOCK_CHECKSUMS ? 4 : 0
-  let at = flags & CONTENT_SIZE ? 15 : 7
-  let lastBytesMax = 0
+  const declared = bytes[BLOCK_SIZE_AT]!
+  if (declared < SMALLEST_BLOCKS || declared & ~LARGEST_BLOCKS)
+    fail(`block size ${declared} is not supported`)
+  // Most frames declare the smallest size, and would fit even if every block were full.
+  if (declared === SMALLEST_BLOCKS && largestBlock(bytes, fullBlockBytes, outputBytesMax) !== undefined)
+    return bytes
+  const largest = largestBlock(bytes, inflatedBlockBytes, outputBytesMax)
+  if (largest === undefined)
+    throw new OutputTooLarge(`lz4 expands to more than the ${outputBytesMax} bytes allowed`)
+  let fitting = SMALLEST_BLOCKS
+  while (fitting < declared && blockBytesOf(fitting) < largest) fitting += 0x10
+  return fitting === declared ? bytes : withBlockSize(bytes, fitting)
+}
+
+/** Returns the size of the largest block, or undefined if all blocks together exceed the limit. */
+function largestBlock(
+  frame: Buffer,
+  measure: typeof inflatedBlockBytes,
+  outputBytesMax: number,
+): number | undefined {
+  const flags = frame[4]!
+  let at = headerChecksumAt(frame) + 1
+  let largest = 0
   let total = 0
   for (;;) {
-    if (at + 4 > bytes.length) fail('a block size is cut off')
-    const size = bytes.readUInt32LE(at)
+    if (at + 4 > frame.length) fail('a block size is cut off')
+    const size = frame.readUInt32LE(at)
     at += 4
     if (size === 0) break
-    total += lastBytesMax
-    requireWithin(total, outputBytesMax)
     const isStored = size >= STORED
     const length = isStored ? size - STORED : size
     // An empty block is refused. The library would take it for the end of the frame, and ignore the rest.
     if (length < (isStored ? 1 : 2)) fail('a block without content')
-    lastBytesMax = Math.min(blockBytesMax, isStored ? length : length * RATIO_MAX)
-    at += length + blockChecksumBytes
+    if (at + length > frame.length) fail('a block is cut off')
+    const blockBytes = isStored ? length : measure(frame, at, at + length)
+    largest = Math.max(largest, blockBytes)
+    total += blockBytes
+    if (total > outputBytesMax) return undefined
+    at += length + (flags & BLOCK_CHECKSUMS ? 4 : 0)
   }
-  if (bytes.length !== at + (flags & CONTENT_CHECKSUM ? 4 : 0))
+  if (frame.length !== at + (flags & CONTENT_CHECKSUM ? 4 : 0))
     fail('the frame does not end with its last block')
+  return largest
 }
 
-function requireWithin(outputBytes: number, outputBytesMax: number): void {
-  if (outputBytes <= outputBytesMax) return
-  throw new OutputTooLarge(`lz4 holds up to ${outputBytes} bytes, above the ${outputBytesMax} bytes allowed`)
+function fullBlockBytes(frame: Buffer): number {
+  return blockBytesOf(frame[BLOCK_SIZE_AT]!)
+}
+
+function blockBytesOf(blockSize: number): number {
+  return 1 << (8 + 2 * (blockSize >>> 4))
+}
+
+/**
+ * Adds up the lengths in a compressed block. Each sequence is a token with two lengths, literals, and the
+ * offset of a match. A length of 15 continues in further bytes. The last sequence has no match.
+ */
+function inflatedBlockBytes(frame: Buffer, start: number, end: number): number {
+  let total = 0
+  for (let at = start; at < end; ) {
+    const token = frame[at++]!
+    let literals = token >>> 4
+    for (let goesOn = literals === 15; goesOn && at < end; goesOn = frame[at++] === 255)
+      literals += frame[at]!
+    at += literals
+    if (at === end) return total + literals
+    at += 2
+    let match = token & 15
+    for (let goesOn = match === 15; goesOn && at < end; goesOn = frame[at++] === 255) match += frame[at]!
+    total += literals + match + MATCH_BYTES_MIN
+  }
+  return fail('a block does not end with its literals')
+}
+
+/** Returns a copy, because the original is stored and sent to consumers. A wrong checksum stays wrong. */
+function withBlockSize(frame: Buffer, blockSize: number): Buffer {
+  const copy = Buffer.from(frame)
+  copy[BLOCK_SIZE_AT] = blockSize
+  copy[headerChecksumAt(frame)]! ^= headerChecksum(frame) ^ headerChecksum(copy)
+  return copy
+}
+
+function headerChecksumAt(frame: Buffer): number {
+  return frame[4]! & CONTENT_SIZE ? 14 : 6
+}
+
+/** Returns the second byte of the descriptor's xxHash32, in the short form for fewer than 16 bytes. */
+function headerChecksum(frame: Buffer): number {
+  const { imul } = Math
+  const end = headerChecksumAt(frame)
+  let at = 4
+  let hash = 0x165667b1 + end - at
+  for (; at + 4 <= end; at += 4)
+    hash = imul(rotate(hash + imul(frame.readInt32LE(at), 0xc2b2ae3d), 17), 0x27d4eb2f)
+  for (; at < end; at++) hash = imul(rotate(hash + imul(frame[at]!, 0x165667b1), 11), 0x9e3779b1)
+  hash = imul(hash ^ (hash >>> 15), 0x85ebca77)
+  hash = imul(hash ^ (hash >>> 13), 0xc2b2ae3d)
+  return ((hash ^ (hash >>> 16)) >>> 8) & 0xff
+}
+
+function rotate(value: number, bits: number): number {
+  return (value << bits) | (value >>> (32 - bits))
 }
 
 function fail(reason: string): never {

@@ -10,7 +10,7 @@
  *
  * Each block announces its decompressed size. The native library allocates exactly that size, and refuses a
  * block with a different size. So the announced sizes are added up and compared with the limit before
- * anything is decompressed.
+ * anything is decompressed, and a size that its block is too short to hold is refused.
  */
 import { KafkaError } from '../errors.ts'
 import { nativeLibrary } from './native-library.ts'
@@ -19,6 +19,8 @@ import { OutputTooLarge } from './output-too-large.ts'
 const FRAME_MAGIC = Buffer.from('\x82SNAPPY\0', 'latin1')
 const FRAME_HEADER = Buffer.concat([FRAME_MAGIC, Buffer.from('0000000100000001', 'hex')])
 const FRAME_BLOCK_BYTES = 32 * 1024
+/** The densest element of the format copies 64 bytes, and takes 3. */
+const RATIO_MAX = 64 / 3
 
 /**
  * Blocks with fewer bytes than this are decompressed synchronously, because passing them to another thread
@@ -64,51 +66,86 @@ function frameOf(blocks: readonly Buffer[]): Buffer {
   return Buffer.concat([FRAME_HEADER, ...framed])
 }
 
+/** Each block is a call into the library, which costs far more than a tiny block's bytes suggest. */
+export function hasManySnappyBlocks(bytes: Buffer): boolean {
+  const blocks = new Blocks(bytes)
+  while (blocks.next()) if (blocks.count > SMALL_BLOCKS_MAX) return true
+  return false
+}
+
 export function decompressSnappy(bytes: Buffer, outputBytesMax: number): Buffer {
-  const { blocks, outputBytes } = findBlocks(bytes, outputBytesMax)
-  if (blocks.length === 1) return library().uncompressSync(blocks[0]!)
+  const { onlyBlock, outputBytes } = measure(bytes, outputBytesMax)
+  if (onlyBlock) return library().uncompressSync(onlyBlock)
   const output = Buffer.allocUnsafeSlow(outputBytes)
   let at = 0
-  for (const block of blocks) at += library().uncompressSync(block).copy(output, at)
+  for (const blocks = new Blocks(bytes); blocks.next(); )
+    at += library().uncompressSync(blocks.current).copy(output, at)
   return output
 }
 
 export async function decompressSnappyAside(bytes: Buffer, outputBytesMax: number): Promise<Buffer> {
-  const { blocks, outputBytes } = findBlocks(bytes, outputBytesMax)
-  if (blocks.length === 1) return library().uncompress(blocks[0]!)
+  const { onlyBlock, outputBytes } = measure(bytes, outputBytesMax)
+  if (onlyBlock) return library().uncompress(onlyBlock)
   const output = Buffer.allocUnsafeSlow(outputBytes)
   let at = 0
-  for (const [index, block] of blocks.entries()) {
-    const isAside = block.length >= ASIDE_BYTES_MIN || index % SMALL_BLOCKS_MAX === 0
+  for (const blocks = new Blocks(bytes); blocks.next(); ) {
+    const block = blocks.current
+    const isAside = block.length >= ASIDE_BYTES_MIN || blocks.count % SMALL_BLOCKS_MAX === 1
     const part = isAside ? await library().uncompress(block) : library().uncompressSync(block)
     at += part.copy(output, at)
   }
   return output
 }
 
-function findBlocks(bytes: Buffer, outputBytesMax: number): { blocks: Buffer[]; outputBytes: number } {
-  const blocks = isFrameHeader(bytes, 0) ? blocksOfFrames(bytes) : [bytes]
+function measure(
+  bytes: Buffer,
+  outputBytesMax: number,
+): { onlyBlock: Buffer | undefined; outputBytes: number } {
+  const blocks = new Blocks(bytes)
   let outputBytes = 0
-  for (const block of blocks) outputBytes += announcedBytes(block)
-  if (outputBytes <= outputBytesMax) return { blocks, outputBytes }
-  throw new OutputTooLarge(`snappy announces ${outputBytes} bytes, above the ${outputBytesMax} bytes allowed`)
+  while (blocks.next()) outputBytes += announcedBytes(bytes, blocks.start, blocks.end)
+  if (outputBytes > outputBytesMax)
+    throw new OutputTooLarge(
+      `snappy announces ${outputBytes} bytes, above the ${outputBytesMax} bytes allowed`,
+    )
+  if (outputBytes > bytes.length * RATIO_MAX)
+    fail(`input of ${bytes.length} bytes announces ${outputBytes} bytes`)
+  return { onlyBlock: blocks.count === 1 ? blocks.current : undefined, outputBytes }
 }
 
-function blocksOfFrames(bytes: Buffer): Buffer[] {
-  const blocks: Buffer[] = []
-  for (let at = FRAME_HEADER.length; at < bytes.length; ) {
-    if (isFrameHeader(bytes, at)) {
-      at += FRAME_HEADER.length
-      continue
-    }
-    if (at + 4 > bytes.length) fail('a block length is cut off')
-    const length = bytes.readInt32BE(at)
-    at += 4
-    if (length < 0 || length > bytes.length - at) fail(`a block of ${length} bytes is cut off`)
-    blocks.push(bytes.subarray(at, at + length))
-    at += length
+/** A cursor over the blocks of an input, which allocates nothing for a block. */
+class Blocks {
+  count = 0
+  start = 0
+  end = 0
+  readonly #bytes: Buffer
+
+  constructor(bytes: Buffer) {
+    this.#bytes = bytes
   }
-  return blocks
+
+  get current(): Buffer {
+    return this.#bytes.subarray(this.start, this.end)
+  }
+
+  /** Moves to the next block, and returns whether there is one. */
+  next(): boolean {
+    const bytes = this.#bytes
+    let at = this.end
+    while (isFrameHeader(bytes, at)) at += FRAME_HEADER.length
+    if (at === 0 && this.count === 0) {
+      this.end = bytes.length
+    } else {
+      if (at === bytes.length) return false
+      if (at + 4 > bytes.length) fail('a block length is cut off')
+      const length = bytes.readInt32BE(at)
+      this.start = at + 4
+      this.end = this.start + length
+      if (length < 0 || this.end > bytes.length) fail(`a block of ${length} bytes is cut off`)
+    }
+    this.count++
+    return true
+  }
 }
 
 /**
@@ -116,15 +153,14 @@ function blocksOfFrames(bytes: Buffer): Buffer[] {
  * its own header.
  */
 function isFrameHeader(bytes: Buffer, at: number): boolean {
-  if (bytes.length < at + FRAME_HEADER.length) return false
+  if (bytes.length < at + FRAME_HEADER.length || bytes[at] !== FRAME_MAGIC[0]) return false
   return bytes.compare(FRAME_MAGIC, 0, FRAME_MAGIC.length, at, at + FRAME_MAGIC.length) === 0
 }
 
-function announcedBytes(block: Buffer): number {
+function announcedBytes(bytes: Buffer, start: number, end: number): number {
   let size = 0
-  for (let index = 0; index < 5; index++) {
-    const byte = block[index]
-    if (byte === undefined) break
+  for (let index = 0; index < 5 && start + index < end; index++) {
+    const byte = bytes[start + index]!
     size += (byte & 0x7f) * 0x80 ** index
     if (byte < 0x80) return size
   }
