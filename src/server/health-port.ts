@@ -34,9 +34,16 @@ export function isMonitoringPath(path: string): boolean {
   return MONITORING_PATH.test(path)
 }
 
+/** Returns what the port serves beyond health and metrics. A broker without the console lacks the setting. */
+export function consoleModeOf(config: Config) {
+  return config.table.has(CONSOLE_MODE)
+    ? (config.anyValue(CONSOLE_MODE) as 'on' | 'read-only' | 'off')
+    : undefined
+}
+
 function openNoticeOf(config: Config, port: number): string {
   const text = `health and metrics on port ${port} are open to every client that can reach it, because authorizer.class.name is not set`
-  const hasConsole = config.table.has(CONSOLE_MODE) && config.anyValue(CONSOLE_MODE) !== 'off'
+  const hasConsole = (consoleModeOf(config) ?? 'off') !== 'off'
   if (!hasConsole || !admitsStrangers({ config, settings: config })) return text
   return `${text}. So is the console, with all records, because the listeners ask for no login: ${CONSOLE_MODE}=off closes it`
 }

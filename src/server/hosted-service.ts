@@ -41,8 +41,6 @@ export class HostedService {
   /** The port as the settings want it. */
   readonly port: Port | undefined
   readonly topics: readonly InternalTopic[]
-  /** The paths that it serves on the port for health and metrics. */
-  readonly httpPaths: RegExp | undefined
   readonly #context: ServiceContext<never>
   readonly #broker: Promise<Broker>
   readonly #openThread: () => Thread
@@ -83,7 +81,6 @@ export class HostedService {
     this.#pastTopics = options.pastTopics ?? new PastTopics()
     const settings = { value: (name: string) => config.anyValue(name) } as ServiceContext<never>['settings']
     this.#context = { clock, random, logger, settings }
-    this.httpPaths = definition.httpPaths?.(settings)
     const topics = (definition.topics ?? []).map(
       (topic): InternalTopic => ({
         ...topic,

@@ -27,12 +27,18 @@ import { json } from '../services/router.ts'
 import type { PastTopics, Service, ServiceDefinition } from '../services/service.ts'
 import { authorizeMetrics } from './authentication.ts'
 import { hostNamesOf } from './cross-site.ts'
-import { openHealthPort } from './health-port.ts'
+import { consoleModeOf, openHealthPort } from './health-port.ts'
 import { HostedService } from './hosted-service.ts'
 import type { OpenPort } from './port.ts'
 import { findObstacle, notServedText } from './port-reach.ts'
 import { type HealthReport, healthRoutes, type Sources } from './routes.ts'
 import type { Siblings } from './service-host.ts'
+
+const CONSOLE_OFF = {
+  error: 'CONSOLE_OFF',
+  message:
+    'this port serves only health and metrics, because loggerhead.console.mode=off: restart one broker with loggerhead.console.mode=on, and make sure that its listeners demand a login or that only you can reach it',
+}
 
 export interface ServedBrokerOptions extends Omit<StartOptions, 'extensions'> {
   /** The default is all of them. `config` must have been loaded with their settings. */
@@ -77,7 +83,7 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
   const services: HostedService[] = definitions.map(
     one => new HostedService(one, start, started.promise, siblingsFor(one)),
   )
-  const phase = new Phase(services)
+  const phase = new Phase(services, consoleModeOf(start.config) === 'off')
   const metrics = healthRoutes(phase)
   let healthPort: OpenPort | undefined
   let challengePort: OpenPort | undefined
@@ -225,12 +231,14 @@ function serveCalls({ context: { cluster } }: Broker, services: readonly HostedS
 /** The current phase of the broker, such as starting or stopping. The health endpoints report this phase. */
 class Phase implements Sources {
   readonly #services: readonly HostedService[]
+  readonly #isOnlyForMonitoring: boolean
   #broker: Broker | undefined
   #hasFailed = false
   #waitsFor: () => string | undefined = () => undefined
   isStopping = false
 
-  constructor(services: readonly HostedService[]) {
+  constructor(services: readonly HostedService[], isOnlyForMonitoring: boolean) {
+    this.#isOnlyForMonitoring = isOnlyForMonitoring
     this.#services = services
   }
 
@@ -268,8 +276,9 @@ class Phase implements Sources {
   askService(request: HttpRequest): Promise<HttpResponse> | undefined {
     const path = pathOf(request.url)
     const prober = this.#services.find(({ port }) => port?.healthPaths?.test(path))
-    const service = prober ?? this.#services.find(({ httpPaths }) => httpPaths?.test(path))
+    const service = prober ?? this.#services.find(({ definition }) => definition.httpPaths?.test(path))
     if (!service) return undefined
+    if (!prober && this.#isOnlyForMonitoring) return Promise.resolve(json(404, CONSOLE_OFF))
     if (!prober && service.port?.endpoints.length === 0)
       return Promise.resolve(json(403, { error: 'PORT_NOT_REACHABLE', message: notServedText(service.port) }))
     if (!this.#isRunning) {

@@ -1,4 +1,5 @@
 /** Gives a service its view of the broker. This is the only way from a service to the broker's parts. */
+
 import type { Address } from '../base/network.ts'
 import type { Blobs } from '../broker/blobs/blobs.ts'
 import type { Broker } from '../broker/broker.ts'
@@ -10,10 +11,19 @@ import { SERVICE_LISTENER } from '../broker/settings/listeners.ts'
 import { PeerMethod } from '../cluster/links/peer-methods.ts'
 import { FeatureLevel } from '../cluster/metadata/feature-level.ts'
 import { NodeRole } from '../cluster/metadata/metadata-records.ts'
+import type { Principal } from '../security/authorizer.ts'
 import { announcedEndpoints, type Endpoint } from '../services/endpoints.ts'
 import type { Port } from '../services/port.ts'
-import type { Member, Membership, ServiceContext, ServiceHost, ServiceTopic } from '../services/service.ts'
+import type {
+  Member,
+  Membership,
+  RequiredRight,
+  ServiceContext,
+  ServiceHost,
+  ServiceTopic,
+} from '../services/service.ts'
 import { authenticateAsListener, canLogIn, listenersOf, needsLogin } from './authentication.ts'
+import { consoleModeOf } from './health-port.ts'
 import { JaasCredentials } from './jaas-credentials.ts'
 import { sessionsOf } from './sessions.ts'
 
@@ -58,6 +68,7 @@ export function serviceHostOf(
     get needsLogin() {
       return needsLogin(context)
     },
+    isHttpPortReadOnly: consoleModeOf(context.config) === 'read-only',
     ...rightsOf(broker),
     findTopic: topic => context.cluster.metadata.findTopic(topic),
     checkBatch: (topic, batch) => context.cluster.partitions.check(topic, batch),
@@ -89,11 +100,18 @@ export function serviceHostOf(
 type Rights = 'authorize' | 'allows' | 'authorizeBlobLog' | 'accessKeys' | 'hasListenerFor'
 
 function rightsOf({ context }: Broker): Pick<ServiceHost, Rights> {
+  const check = (
+    principal: Principal,
+    { operation, resource, isOnBlobLog }: RequiredRight,
+    isQuiet: boolean,
+  ) => {
+    const asking = askingOf(context, principal)
+    if (isOnBlobLog) return isGrantedByRules(asking, operation, resource.name, isQuiet)
+    return (isQuiet ? isAllowed : isGranted)(asking, operation, resource.type, resource.name)
+  }
   return {
-    authorize: (principal, { operation, resource: { type, name } }) =>
-      isGranted(askingOf(context, principal), operation, type, name),
-    allows: (principal, { operation, resource: { type, name } }) =>
-      isAllowed(askingOf(context, principal), operation, type, name),
+    authorize: (principal, right) => check(principal, right, false),
+    allows: (principal, right) => check(principal, right, true),
     authorizeBlobLog: (principal, ...rest) => isGrantedByRules(askingOf(context, principal), ...rest),
     accessKeys: {
       areNeeded: () => context.cluster.metadata.accessKeys.size > 0 || isProtected(context),

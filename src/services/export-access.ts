@@ -29,6 +29,6 @@ export type ExportRow = Partial<ExportView> & { readonly name: string; readonly 
 export interface ExportAccess {
   /** Returns the names that the caller may see, in their order. */
   names(): Promise<string[]>
-  /** Returns within two seconds. */
+  /** Describes one of `names`, within two seconds. */
   summarize(name: string): Promise<ExportRow>
 }

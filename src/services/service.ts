@@ -8,6 +8,7 @@
  * - A service sees the broker only through `ServiceHost`, and imports no other service.
  * - A service uses topics as a Kafka client with its caller's name, so it has no more rights than the caller.
  */
+
 import type { TurnBudget } from '../base/clock.ts'
 import type { HttpRequest, HttpResponse } from '../base/http/http.ts'
 import type { Logger } from '../base/logger.ts'
@@ -41,6 +42,7 @@ import type { ExportAccess } from './export-access.ts'
 import type { BucketControl, ObjectAccess, ObjectCaller } from './object-access.ts'
 import type { OutageControl } from './outages.ts'
 import type { PortDescription, PortHandlers } from './port.ts'
+import type { Routes } from './router.ts'
 import type { SchemaAccess } from './schema-access.ts'
 
 /** The settings of one service, by name. `broker/settings/setting` has the functions that define them. */
@@ -65,8 +67,8 @@ export interface ServiceDefinition {
   /** Those of the settings that are limits. `loggerhead_limit_hits_total` has a series for each. */
   readonly limits?: readonly string[]
   readonly port?: PortDescription
-  /** Returns the paths that it serves on `loggerhead.http.port`, beside health and metrics. */
-  httpPaths?(settings: ServiceContext<never>['settings']): RegExp | undefined
+  /** The paths that it serves on `loggerhead.http.port`, unless `loggerhead.console.mode` is `off`. */
+  readonly httpPaths?: RegExp
   /** Answers on these paths while the broker does not run, and the service cannot be opened. */
   standIn?(request: HttpRequest, broker: IdleBroker): Promise<HttpResponse>
   readonly topics?: readonly ServiceTopic[]
@@ -106,6 +108,8 @@ export interface ServiceTopic<Machine extends StateMachine = StateMachine>
 
 /** A running service. If it cannot be opened, its clients get status 503, and the broker goes on. */
 export interface Service<Machine extends BlobMachine = BlobMachine> extends Partial<PortHandlers> {
+  /** The routes behind `http`, by method and full path. The permission matrix calls each of them. */
+  readonly routes?: Routes<{ readonly right: unknown }>
   /** Called when this broker begins to lead one of the service's blob logs. */
   leadBlobLog?(leadership: Leadership<Machine>): void
   /** Returns further checks for `/health/ready`. One that is not `ok` makes the whole broker unready. */
@@ -180,6 +184,8 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
   readonly turnBudget: TurnBudget
   /** Whether `authenticate` takes nobody for ANONYMOUS. */
   readonly needsLogin: boolean
+  /** Whether `loggerhead.console.mode` forbids all changes through `loggerhead.http.port`. */
+  readonly isHttpPortReadOnly: boolean
   /** Counts that a client has reached a limit: one in the definition, or one of the broker. */
   noteLimit(setting: (keyof Settings & string) | EffectiveName): void
   /**
@@ -341,4 +347,6 @@ export type { MemberChange, TopicImage }
 export interface RequiredRight {
   readonly operation: number
   readonly resource: { readonly type: number; readonly name: string }
+  /** Whether the resource is the topic of a blob log; see `ServiceHost.authorizeBlobLog`. */
+  readonly isOnBlobLog?: boolean
 }

@@ -3,6 +3,7 @@ import type { Mutant } from './mutant.ts'
 
 const CONSOLE = 'src/services/console'
 const API = `${CONSOLE}/api.ts`
+const PIPELINE = 'src/services/api/pipeline.ts'
 const PAGE = `${CONSOLE}/page.ts`
 const CROSS_SITE = 'src/server/cross-site.ts'
 const PORT = 'src/server/health-port.ts'
@@ -11,14 +12,14 @@ const TOKEN = 'src/security/signed-login.ts'
 export const consoleMutants: readonly Mutant[] = [
   {
     breaks: 'the console takes every route for public',
-    file: API,
-    text: "const isPublic = route.right === 'public'",
-    instead: 'const isPublic = true',
+    file: PIPELINE,
+    text: "route.right === 'public'",
+    instead: 'true',
   },
   {
     breaks: 'the console does not check the right of a route',
-    file: API,
-    text: '      this.#authorize(route, input, principal)\n',
+    file: PIPELINE,
+    text: '      requireRouteRight(route.right, call, input, body)\n',
   },
   {
     breaks: 'the console acts with rights of its own',
@@ -39,14 +40,14 @@ export const consoleMutants: readonly Mutant[] = [
   },
   {
     breaks: 'the console changes things in read-only mode',
-    file: API,
-    text: "=== 'read-only'",
-    instead: "=== 'off'",
+    file: PIPELINE,
+    text: 'host.isHttpPortReadOnly',
+    instead: 'false',
   },
   {
     breaks: 'the live stream of the console runs changes',
     file: API,
-    text: "if (!name.startsWith('GET '))",
+    text: "if (method !== 'GET')",
     instead: 'if (false)',
   },
   {
@@ -69,7 +70,7 @@ export const consoleMutants: readonly Mutant[] = [
   },
   {
     breaks: 'the console is served although it is off',
-    file: `${CONSOLE}/definition.ts`,
+    file: 'src/server/served-broker.ts',
     text: "=== 'off'",
     instead: "=== ''",
   },

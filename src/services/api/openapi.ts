@@ -1,23 +1,17 @@
 /** Builds the OpenAPI 3.1 document of a service's own JSON API from the valibot schemas of its routes. */
+
 import { type JsonSchema, toJsonSchema } from '@valibot/to-json-schema'
 import type * as v from 'valibot'
+import type { JsonApi } from './pipeline.ts'
+import type { ApiRoute } from './route.ts'
 
 /** Bodies by their media types. One without a schema may have any content. */
 type Bodies = Readonly<Record<string, v.GenericSchema | undefined>>
 
-export interface Operation {
-  /** Such as `GET /topics/:topic`. */
-  readonly route: string
-  readonly summary: string
-  /** An object with the parameters of the path and of the query. */
-  readonly parameters?: v.GenericSchema | undefined
-  /** The optional headers. */
-  readonly headers?: Readonly<Record<string, v.GenericSchema>> | undefined
-  readonly bodies?: Bodies | undefined
-  /** The responses by status, without the failures. */
-  readonly responses: Readonly<Record<string, { readonly description: string; readonly bodies?: Bodies }>>
+const JSON_TYPE = 'application/json'
+const DEFAULT_RESPONSES: NonNullable<ApiRoute['responses']> = {
+  200: { description: 'The output that the summary describes.' },
 }
-
 const FAILURE: JsonSchema = {
   type: 'object',
   required: ['error', 'message'],
@@ -32,13 +26,19 @@ const SECURITY_SCHEMES = {
   token: { type: 'http', scheme: 'bearer' },
 }
 
-/** Returns the document. The paths of the operations follow `url`. */
-export function documentOf(title: string, url: string, operations: readonly Operation[]): object {
+/** Returns the document. The paths of the routes follow `url`. */
+export function documentOf(
+  title: string,
+  url: string,
+  { routes, hasInputInBody }: Pick<JsonApi<ApiRoute>, 'routes' | 'hasInputInBody'>,
+): object {
   const schemas = new Schemas()
   const paths: Record<string, Record<string, object>> = {}
-  for (const operation of operations) {
-    const [method, pattern] = operation.route.split(' ') as [string, string]
+  for (const [name, route] of Object.entries(routes)) {
+    const [method, pattern] = name.split(' ') as [string, string]
     const path = pattern.replace(/:(\w+)/g, '{$1}')
+    const operation =
+      hasInputInBody && method !== 'GET' ? { ...route, input: undefined, body: route.input } : route
     paths[path] = { ...paths[path], [method.toLowerCase()]: describe(operation, path, schemas) }
   }
   return {
@@ -51,11 +51,14 @@ export function documentOf(title: string, url: string, operations: readonly Oper
   }
 }
 
-function describe(operation: Operation, path: string, schemas: Schemas): object {
-  const { summary, headers = {}, bodies } = operation
-  const { properties = {}, required = [] } = operation.parameters
-    ? schemas.of(operation.parameters, 'input')
-    : {}
+function describe(
+  operation: Omit<ApiRoute, 'input'> & { input: v.GenericSchema | undefined },
+  path: string,
+  schemas: Schemas,
+): object {
+  const { summary, headers = {}, input, body } = operation
+  const bodies = body ? { [JSON_TYPE]: body } : operation.rawBodies
+  const { properties = {}, required = [] } = input ? schemas.of(input, 'input') : {}
   const parameters = [
     ...Object.entries(properties).map(([name, schema]) => ({
       name,
@@ -69,10 +72,15 @@ function describe(operation: Operation, path: string, schemas: Schemas): object 
       schema: schemas.of(one, 'input'),
     })),
   ]
-  const responses = Object.entries(operation.responses).map(([status, { description, bodies }]) => [
-    status,
-    { description, ...(bodies && { content: schemas.contentOf(bodies, 'output') }) },
-  ])
+  const responses = Object.entries(operation.responses ?? DEFAULT_RESPONSES).map(
+    ([status, { description, schema, type }]) => [
+      status,
+      {
+        description,
+        ...((schema || type) && { content: schemas.contentOf({ [type ?? JSON_TYPE]: schema }, 'output') }),
+      },
+    ],
+  )
   return {
     summary,
     ...(parameters.length > 0 && { parameters }),

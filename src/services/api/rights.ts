@@ -1,8 +1,11 @@
 /** Names the rights that the routes of a JSON API demand, and words the refusal. */
+
+import { assert } from '../../base/assert.ts'
 import { CLUSTER_NAME, nameOf, Operation, ResourceType } from '../../security/acl.ts'
 import type { Principal } from '../../security/authorizer.ts'
 import type { RequiredRight, ServiceHost } from '../service.ts'
 import { type Failure, refusal } from './failure.ts'
+import type { RouteRight } from './route.ts'
 
 interface Asker {
   readonly host: Pick<ServiceHost, 'authorize'>
@@ -15,6 +18,11 @@ export function onCluster(operation: number = Operation.DESCRIBE): RequiredRight
 
 export function onTopic(name: string, operation: number = Operation.DESCRIBE): RequiredRight {
   return { operation, resource: { type: ResourceType.TOPIC, name } }
+}
+
+/** A right to the contents of a blob log, such as a volume, through its service. */
+export function onBlobLog(topic: string, operation: number): RequiredRight {
+  return { ...onTopic(topic, operation), isOnBlobLog: true }
 }
 
 export function onGroup(name: string, operation: number = Operation.DESCRIBE): RequiredRight {
@@ -41,4 +49,15 @@ export function requireRights(rights: readonly RequiredRight[], asker: Asker): v
     const lack = lackOf(right, asker)
     if (lack) throw refusal(403, lack.error, lack.message)
   }
+}
+
+/** Throws unless an authenticated caller has the permission that a route declares. */
+export function requireRouteRight<Input>(
+  right: RouteRight<Input>,
+  asker: Asker,
+  input: Input,
+  body?: unknown,
+): void {
+  assert(right !== undefined, 'a route must declare its permission')
+  if (typeof right === 'function') requireRights(right(input, body), asker)
 }

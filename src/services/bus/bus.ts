@@ -15,7 +15,7 @@ import { Queues } from './http/queues.ts'
 import { Streams } from './http/streams.ts'
 import { Mirrors } from './mirror/mirrors.ts'
 import { withDocument } from './openapi.ts'
-import { openProxy } from './proxy/proxy.ts'
+import { openProxy, PROXY_ROUTES } from './proxy/proxy.ts'
 import { registerPushMetrics } from './push/metrics.ts'
 import { REMOTES, ROUTES, WORKER_KINDS } from './routes.ts'
 import { Owners } from './state/owner.ts'
@@ -34,6 +34,7 @@ export function open(host: Host): Service {
   const api = new Api(bus, withDocument(ROUTES))
   const proxy = openProxy(bus)
   return {
+    routes: { ...api.pipeline.routes, ...PROXY_ROUTES },
     http: request => (OWN_PATHS.test(request.url) ? api.serve(request) : proxy(request)),
     serve: request => serveBroker(request, REMOTES, bus),
     openMachine: log => bus.part(Owners).open(log, WORKER_KINDS),

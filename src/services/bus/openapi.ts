@@ -5,8 +5,6 @@ import { json, type Routes } from '../router.ts'
 import { DOCUMENT_PATH, PREFIX } from './api.ts'
 import { type Route, route } from './core/route.ts'
 
-const JSON_TYPE = 'application/json'
-
 /** Returns some routes, and one that describes them all. */
 export function withDocument(others: Routes<Route>): Routes<Route> {
   let response: Promise<HttpResponse> | undefined
@@ -16,7 +14,7 @@ export function withDocument(others: Routes<Route>): Routes<Route> {
       summary: 'Returns this document.',
       input: v.strictObject({}),
       responses: { 200: { description: 'The document.', schema: v.looseObject({ openapi: v.string() }) } },
-      authenticate: async ({ clientHost }) => ({ user: 'ANONYMOUS', host: clientHost }),
+      right: 'public',
       serve() {
         // Everybody may ask for it, so it is made only once.
         response ??= describe(routes)
@@ -29,19 +27,5 @@ export function withDocument(others: Routes<Route>): Routes<Route> {
 
 async function describe(routes: Routes<Route>): Promise<HttpResponse> {
   const { documentOf } = await import('../api/openapi.ts')
-  const operations = Object.entries(routes).map(([route, one]) => {
-    const responses = Object.entries(one.responses).map(([status, { description, schema, type }]) => [
-      status,
-      { description, ...((schema || type) && { bodies: { [type ?? JSON_TYPE]: schema } }) },
-    ])
-    return {
-      route,
-      summary: one.summary,
-      parameters: one.input,
-      headers: one.headers,
-      bodies: one.body ? { [JSON_TYPE]: one.body } : one.rawBodies,
-      responses: Object.fromEntries(responses),
-    }
-  })
-  return json(200, documentOf('The event bus of Loggerhead', PREFIX, operations))
+  return json(200, documentOf('The event bus of Loggerhead', PREFIX, { routes }))
 }

@@ -16,7 +16,6 @@ const SETTINGS = {
   'loggerhead.certificates.source': 'cluster',
   'loggerhead.certificates.passphrase': 'a long and random passphrase',
   'loggerhead.http.port': 0,
-  'loggerhead.console.mode': 'off',
 } as const
 
 /** Returns the status of a request, and the fields of the body. */

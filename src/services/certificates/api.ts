@@ -1,30 +1,49 @@
 /**
- * Serves `GET /certificates`, and `POST /certificates/renew`, `rotate` and `switch`. Each returns this
- * broker's certificates. The API is on `loggerhead.http.port`, which keeps other web sites away.
+ * Serves the requests of `loggerhead certificate`. Each returns this broker's certificates. The API is on
+ * `loggerhead.http.port`, which keeps other web sites away.
  */
-import { type HttpRequest, pathOf } from '../../base/http/http.ts'
+import * as v from 'valibot'
 import { Operation } from '../../security/acl.ts'
-import { refusal, responseToFailure } from '../api/failure.ts'
-import { onCluster, requireRights } from '../api/rights.ts'
-import { json } from '../router.ts'
+import { refusal } from '../api/failure.ts'
+import { RoutePipeline } from '../api/pipeline.ts'
+import { onCluster } from '../api/rights.ts'
+import { type ApiCall, type ApiRoute, routeBuilder } from '../api/route.ts'
+import { json, type Routes } from '../router.ts'
 import type { Service, ServiceHost } from '../service.ts'
 
-export function open(host: ServiceHost): Service {
-  return { http: request => respond(host, request).catch(error => responseToFailure(error, host)) }
+const route = routeBuilder<ApiCall>()
+
+const ROUTES: Routes<ApiRoute<ApiCall, Promise<object>>> = {
+  'GET /certificates': route({
+    summary: "Describes this broker's certificates.",
+    input: v.strictObject({}),
+    right: () => [onCluster()],
+    serve: (_, { host }) => describeCertificates(host),
+  }),
+  'POST /certificates/:command': route({
+    summary: "Renews this broker's certificates, or takes a step in the rotation of the cluster's authority.",
+    input: v.strictObject({ command: v.picklist(['renew', 'rotate', 'switch']) }),
+    right: () => [onCluster(Operation.ALTER)],
+    async serve({ command }, { host, principal }) {
+      const fields = { event: 'certificate-command', command, user: principal.user, client: principal.host }
+      host.logger.info(fields, `a user asks to ${command} certificates`)
+      await host.changeCertificates(command)
+      return describeCertificates(host)
+    },
+  }),
 }
 
-async function respond(host: ServiceHost, request: HttpRequest) {
-  const route = `${request.method} ${pathOf(request.url)}`
-  const command = (['renew', 'rotate', 'switch'] as const).find(one => route === `POST /certificates/${one}`)
-  if (!command && route !== 'GET /certificates') throw refusal(404, 'NOT_FOUND', `there is no route ${route}`)
-  const principal = await host.authenticate(request, 'http')
-  requireRights([onCluster(command ? Operation.ALTER : Operation.DESCRIBE)], { host, principal })
-  if (command) {
-    const fields = { event: 'certificate-command', command, user: principal.user, client: principal.host }
-    host.logger.info(fields, `a user asks to ${command} certificates`)
-    await host.changeCertificates(command)
-  }
-  const answer = await host.insight.ask(host.membership.nodeId, 'certificates', undefined)
+export function open(host: ServiceHost): Service {
+  const pipeline = new RoutePipeline(host, {
+    routes: ROUTES,
+    port: 'http',
+    respond: async ({ route, input, call, body }) => json(200, await route.serve(input, call, body)),
+  })
+  return { routes: pipeline.routes, http: request => pipeline.serve(request) }
+}
+
+async function describeCertificates({ insight, membership }: ServiceHost): Promise<object> {
+  const answer = await insight.ask(membership.nodeId, 'certificates', undefined)
   if (answer.silence) throw refusal(500, 'UNKNOWN_SERVER_ERROR', answer.message)
-  return json(200, answer.value)
+  return answer.value
 }

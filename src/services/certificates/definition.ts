@@ -1,9 +1,9 @@
-/** The API of `loggerhead certificate`. It needs neither a listener for Kafka nor the console. */
+/** The API of `loggerhead certificate`. It works even if no client can reach a Kafka listener. */
 import type { ServiceDefinition } from '../service.ts'
 
 export const certificates = {
   name: 'certificates',
   settings: {},
-  httpPaths: () => /^\/certificates(?:\/|$)/,
+  httpPaths: /^\/certificates(?:\/|$)/,
   load: () => import('./api.ts'),
 } satisfies ServiceDefinition

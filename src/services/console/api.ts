@@ -1,20 +1,21 @@
 /**
- * Serves `/api/v1`. Every request takes the same steps, whatever its route:
- *
- *     find the route ─► authenticate ─► refuse changes in read-only mode ─► check the input ─► check the right
- *                    ─► serve ─► log a change with its user
+ * Serves `/api/v1` through `api/pipeline`, and adds what only the console has: streams, which check their
+ * login and their right again, downloads, and a log of changes with their users.
  *
  * `live` runs the routes that a tab watches through the same checks. No other code calls a route.
  */
+
 import { nextTurn } from '../../base/clock.ts'
-import { type HttpRequest, type HttpResponse, pathOf, type WritePart } from '../../base/http/http.ts'
+import type { HttpRequest, HttpResponse, WritePart } from '../../base/http/http.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
 import type { Principal } from '../../security/authorizer.ts'
 import { failureOf, refusal } from '../api/failure.ts'
-import { checkInput, readJson, readQuery } from '../api/input.ts'
-import { requireRights } from '../api/rights.ts'
+import { checkInput } from '../api/input.ts'
+import { RoutePipeline } from '../api/pipeline.ts'
+import { requireRouteRight } from '../api/rights.ts'
 import { json } from '../router.ts'
+import type { Caller } from '../service.ts'
 import { type Call, Download, type Host, type Route } from './route.ts'
 import { authenticate } from './sessions.ts'
 
@@ -31,6 +32,7 @@ const JOINED_LENGTH = 64 << 10
 type Origin = Pick<Call, 'principal' | 'request' | 'signal'>
 
 export class Api {
+  readonly pipeline: RoutePipeline<Route>
   readonly #host: Host
   readonly #routes: ReadonlyMap<string, Route>
   readonly #singletons = new Map<unknown, { close?(): unknown }>()
@@ -40,41 +42,27 @@ export class Api {
   constructor(host: Host, routes: Readonly<Record<string, Route>>) {
     this.#host = host
     this.#routes = new Map(Object.entries(routes))
+    this.pipeline = new RoutePipeline<Route>(host, {
+      routes,
+      prefix: PREFIX,
+      port: 'http',
+      hasInputInBody: true,
+      authenticate,
+      respond: async ({ name, route, input, isChange, call: { principal, request } }) => {
+        await this.#ownTurn()
+        const signal = AbortSignal.any([request.signal, this.#stop.signal])
+        const responding = this.#respond(route, input, { principal: principal as Caller, request, signal })
+        if (isChange) this.#logChange(name, input, principal, responding)
+        return responding
+      },
+    })
   }
 
   async serve(request: HttpRequest): Promise<HttpResponse> {
-    try {
-      const path = pathOf(request.url)
-      const name = `${request.method} ${path.startsWith(`${PREFIX}/`) ? path.slice(PREFIX.length) : path}`
-      const route = this.#find(name)
-      const isPublic = route.right === 'public'
-      const principal = isPublic
-        ? ({ user: '', host: request.clientHost, proof: 'none' } as const)
-        : await authenticate(request, this.#host)
-      const isChange = request.method !== 'GET' && !route.isSafe
-      if (isChange && this.#host.settings.value('loggerhead.console.mode') === 'read-only')
-        throw refusal(
-          403,
-          'READ_ONLY',
-          'the console changes nothing, because loggerhead.console.mode=read-only',
-        )
-      const given =
-        request.method === 'GET'
-          ? readQuery(request.url, route.input)
-          : await readJson(request, this.#host.turnBudget, route.bodyBytesMax)
-      const input = checkInput(given, route.input)
-      await this.#ownTurn()
-      this.#authorize(route, input, principal)
-      const signal = AbortSignal.any([request.signal, this.#stop.signal])
-      const responding = this.#respond(route, input, { principal, request, signal })
-      if (isChange) this.#logChange(name, input, principal, responding)
-      return await responding
-    } catch (error) {
-      // A client that has gone makes its handler fail in many ways, and none of them is a bug.
-      if (request.signal.aborted) throw error
-      const { status, ...failure } = failureOf(error, this.#host)
-      return json(status, failure, status === 401 ? CHALLENGE : {})
-    }
+    const response = await this.pipeline.serve(request)
+    return response.status === 401
+      ? { ...response, headers: { ...response.headers, ...CHALLENGE } }
+      : response
   }
 
   async close(): Promise<void> {
@@ -87,21 +75,15 @@ export class Api {
     return this.#starts.run(() => nextTurn(this.#host.clock))
   }
 
-  #find(name: string): Route {
-    const route = this.#routes.get(name)
-    if (route && route.exists?.(this.#host) !== false) return route
-    throw refusal(404, 'NOT_FOUND', `there is no route ${name}: ${PREFIX}/openapi.json lists them`)
-  }
-
   #authorize({ right }: Route, input: unknown, principal: Principal): void {
-    if (typeof right === 'function') requireRights(right(input), { host: this.#host, principal })
+    requireRouteRight(right, { host: this.#host, principal }, input)
   }
 
   async #respond(route: Route, input: unknown, caller: Origin): Promise<HttpResponse> {
     const { call, end } = this.#begin(caller)
     let isStreamed = false
     try {
-      const output = await route.serve(input, call)
+      const output = await route.serve(input, call, undefined)
       if (!(output instanceof Download) && !isStream(output)) return json(200, output ?? {})
       // A stream that fails at once gets the status of its error.
       const guard = <Item>(items: AsyncIterable<Item> | Iterable<Item>) =>
@@ -118,15 +100,16 @@ export class Api {
 
   /** Yields the output of a GET route, or each event of its stream. */
   async *#follow(name: string, given: unknown, caller: Origin): AsyncGenerator<unknown> {
-    const route = this.#find(name)
-    if (!name.startsWith('GET ')) throw refusal(400, 'INVALID_REQUEST', `${name} is no GET route`)
+    const [method, path] = name.split(' ')
+    if (method !== 'GET') throw refusal(400, 'INVALID_REQUEST', `${name} is no GET route`)
+    const { handler: route } = this.pipeline.find(method, PREFIX + path)
     const input = checkInput(given, route.input)
     await this.#ownTurn()
     caller.signal.throwIfAborted()
     this.#authorize(route, input, caller.principal)
     const { call, end } = this.#begin(caller)
     try {
-      const output = await route.serve(input, call)
+      const output = await route.serve(input, call, undefined)
       if (output instanceof Download) throw refusal(400, 'INVALID_REQUEST', `${name} is a download`)
       yield* this.#guard(isStream(output) ? output : [output], route, input, caller)
     } finally {

@@ -17,6 +17,7 @@ export async function open(host: Host): Promise<Service> {
   await nextTurn(host.clock)
   const api = new Api(host, (await import('./routes.ts')).ROUTES)
   return {
+    routes: api.pipeline.routes,
     http: request => servePage(request, host, () => api.serve(request)),
     close: () => api.close(),
   }

@@ -2,14 +2,13 @@
  * The console: a page in the browser, and the API that it uses, on the port for health and metrics.
  * docs/internals/console.md follows a request through its parts.
  */
-import type { ServiceContext, ServiceDefinition } from '../service.ts'
+import type { ServiceDefinition } from '../service.ts'
 import { settings } from './settings.ts'
 
 export const webConsole = {
   name: 'console',
   settings,
-  httpPaths: (values: ServiceContext<typeof settings>['settings']) =>
-    values.value('loggerhead.console.mode') === 'off' ? undefined : /^\/(?:$|assets\/|api\/)/,
+  httpPaths: /^\/(?:$|assets\/|api\/)/,
   standIn: async (request, broker) => (await import('./page.ts')).standIn(request, broker),
   load: () => import('./console.ts'),
 } satisfies ServiceDefinition

@@ -22,13 +22,6 @@ export const openApiRoutes = {
 
 async function describe({ host, routes }: Call): Promise<object> {
   const { documentOf } = await import('../api/openapi.ts')
-  const operations = [...routes]
-    .filter(([, { exists }]) => exists?.(host) !== false)
-    .map(([route, { summary, input }]) => ({
-      route,
-      summary,
-      ...(route.startsWith('GET ') ? { parameters: input } : { bodies: { 'application/json': input } }),
-      responses: { 200: { description: 'The output that the summary describes.' } },
-    }))
-  return documentOf('The API of the Loggerhead console', '.', operations)
+  const existing = Object.fromEntries([...routes].filter(([, { exists }]) => exists?.(host) !== false))
+  return documentOf('The API of the Loggerhead console', '.', { routes: existing, hasInputInBody: true })
 }

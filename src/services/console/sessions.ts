@@ -48,7 +48,7 @@ export const sessionRoutes = {
       user: principal.user,
       clusterId: host.membership.clusterId,
       nodeId: host.membership.nodeId,
-      isReadOnly: host.settings.value('loggerhead.console.mode') === 'read-only',
+      isReadOnly: host.isHttpPortReadOnly,
       routes: [...routes].filter(([, { exists }]) => exists?.(host) !== false).map(([name]) => name),
     }),
   }),

@@ -4,6 +4,8 @@ import { string } from '../../broker/settings/setting.ts'
 export const settings = {
   'loggerhead.console.mode': string('on', {
     oneOf: ['on', 'read-only', 'off'],
-    doc: 'Whether loggerhead.http.port serves the console, and whether its users may change anything there.',
+    doc:
+      'What loggerhead.http.port serves. on: the console, and the APIs for volumes, file systems and certificates. ' +
+      'read-only: the same, but nothing can be changed. off: only health and metrics.',
   }),
 }

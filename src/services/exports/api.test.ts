@@ -48,7 +48,7 @@ test('each operation needs its rights, and an address list those to read and wri
     expect((await callerOf(scene)('GET /volumes')).status).toBe(401)
     const ofPage = { authorization: basicLogin('admin'), 'sec-fetch-site': 'cross-site' }
     expect((await callerOf(scene, ofPage)('PUT /volumes/db', SIZE)).status).toBe(403)
-    expect((await as('admin')('POST /volumes/db/write', {})).message).toContain('there is no change write')
+    expect((await as('admin')('POST /volumes/db/write', {})).message).toContain('there is no route')
   }
   return playExports(story, { users })
 })

@@ -1,10 +1,10 @@
 /**
- * Creates, describes, changes and deletes the exports of one kind, with the rights of one caller.
+ * Creates, describes, changes and deletes the exports of one kind, for one caller. `routes` has the rights
+ * that each operation needs.
  *
  * Invariants:
  * - A creation is a topic and then the command `initialize`, which only one caller can win. So it can be
  *   repeated after it was cut off.
- * - An address list opens the data to its addresses. Only a caller who may read and write can set one.
  * - A change whose outcome is unknown never looks like one that has failed.
  */
 import * as v from 'valibot'
@@ -16,8 +16,6 @@ import { KafkaError } from '../../protocol/errors.ts'
 import { Operation } from '../../security/acl.ts'
 import type { Principal } from '../../security/authorizer.ts'
 import { failureOf, refusal } from '../api/failure.ts'
-import { checkInput } from '../api/input.ts'
-import { lackTextOf, onTopic } from '../api/rights.ts'
 import type { Endpoint } from '../endpoints.ts'
 import type { ExportAccess, ExportRow, ExportState, ExportView } from '../export-access.ts'
 import type { ServiceHost } from '../service.ts'
@@ -61,7 +59,9 @@ export interface ExportKind<Machine extends BlobMachine> {
   /** The input of the command `initialize`. */
   readonly creation: v.GenericSchema
   /** The commands of the machine that operators may run, with the rights that each needs beyond ALTER. */
-  readonly changes: Readonly<Record<string, { input: v.GenericSchema; rights?: readonly Right[] }>>
+  readonly changes: Readonly<
+    Record<string, { input: v.GenericSchema<unknown, object>; rights?: readonly Right[] }>
+  >
   describe(log: BlobLog<Machine>): Promise<ExportState>
   commandFor(name: string, endpoint: Endpoint): string
 }
@@ -101,7 +101,7 @@ export class ExportAdmin implements ExportAccess {
 
   async describe(name: string): Promise<ExportView> {
     const { host, kind } = this.#context
-    const log = await this.#find(name, ['DESCRIBE'])
+    const log = await this.#find(name)
     const [state, usage] = await Promise.all([kind.describe(log), log.usage()])
     const { membership } = host
     const endpoint = membership.members().find(({ nodeId }) => nodeId === membership.nodeId)?.endpoints[0]
@@ -113,10 +113,8 @@ export class ExportAdmin implements ExportAccess {
     return { name, ...state, ...usage, command }
   }
 
-  async create(name: string, body: unknown): Promise<object> {
-    const { kind, logs } = this.#context
-    this.#require(name, ['CREATE', 'READ', 'WRITE'])
-    const input = checkInput(body, kind.creation)
+  async create(name: string, input: unknown): Promise<object> {
+    const { logs } = this.#context
     const log = await logs.create(name).catch(async error => {
       const found = await logs.find(name, true)
       if (!found) throw error
@@ -125,23 +123,13 @@ export class ExportAdmin implements ExportAccess {
     return this.#run(log, 'initialize', input)
   }
 
-  async change(name: string, command: string, body: unknown): Promise<object> {
-    const { changes } = this.#context.kind
-    if (!Object.hasOwn(changes, command))
-      throw refusal(
-        404,
-        'NOT_FOUND',
-        `there is no change ${command}, only ${Object.keys(changes).join(', ')}`,
-      )
-    const { input: schema, rights = [] } = changes[command]!
-    const input = checkInput(body, schema) as { rules?: unknown }
-    const ofRules: Right[] = input.rules ? ['READ', 'WRITE'] : []
-    return this.#run(await this.#find(name, ['ALTER', ...rights, ...ofRules]), command, input)
+  async change(name: string, command: string, input: unknown): Promise<object> {
+    return this.#run(await this.#find(name), command, input)
   }
 
   async delete(name: string, isForced: boolean): Promise<object> {
     const { kind } = this.#context
-    const log = await this.#find(name, ['DELETE'], true)
+    const log = await this.#find(name, true)
     const unlessUnfinished = (error: unknown) => {
       if (error instanceof Refusal) return undefined
       if (!(error instanceof KafkaError)) throw error
@@ -174,21 +162,10 @@ export class ExportAdmin implements ExportAccess {
     return output ?? {}
   }
 
-  async #find(name: string, rights: readonly Right[], isFresh = false): Promise<BlobLog<BlobMachine>> {
+  async #find(name: string, isFresh = false): Promise<BlobLog<BlobMachine>> {
     const { kind, logs } = this.#context
-    this.#require(name, rights)
     const log = await logs.find(name, isFresh)
     if (!log) throw refusal(404, 'NOT_FOUND', `there is no ${kind.noun} ${name}`)
     return log
-  }
-
-  #require(name: string, rights: readonly Right[]): void {
-    checkInput({ name }, v.object({ name: nameSchema }))
-    const { host, logs } = this.#context
-    const topic = logs.prefix + name
-    const lacking = rights.find(one => !host.authorizeBlobLog(this.#principal, Operation[one], topic, false))
-    if (lacking === undefined) return
-    const message = lackTextOf(onTopic(topic, Operation[lacking]), this.#principal)
-    throw refusal(403, 'TOPIC_AUTHORIZATION_FAILED', message)
   }
 }

@@ -14,7 +14,7 @@ export const files = {
     contents: 'file systems',
     clients: 'file systems',
   },
-  httpPaths: () => /^\/files(?:\/|$)/,
+  httpPaths: /^\/files(?:\/|$)/,
   blobLog: { prefix: '__files.', noun: 'file system', featureLevel: FeatureLevel.EXPORTS },
   load: () => import('./files.ts'),
 } satisfies ServiceDefinition

@@ -11,7 +11,7 @@ import { TurnBudget } from '../../base/clock.ts'
 import type { Service, ServiceHost } from '../service.ts'
 import { RegistryAccess } from './access.ts'
 import { ThreadedAnalyzer } from './analyzer.ts'
-import { registryApi } from './http/api.ts'
+import { REGISTRY_ROUTES, registryApi } from './http/api.ts'
 import { BodyLimiter } from './http/body-limiter.ts'
 import { Rights } from './http/rights.ts'
 import { SchemaStore } from './log/store.ts'
@@ -55,6 +55,7 @@ export async function open(host: ServiceHost<typeof settings>): Promise<Service>
     }),
     schemasFor: (principal, signal) =>
       new RegistryAccess({ clock, parts, analyzer, rights: new Rights(host, principal), signal, onError }),
+    routes: REGISTRY_ROUTES,
     needsLogin: () => host.needsLogin,
     serve: request => store.serve(request),
     checkRecords: (rules, records, count) => recordCheck.check(rules, records, count),

@@ -14,7 +14,7 @@ export const volumes = {
     contents: 'volumes',
     clients: 'volumes',
   },
-  httpPaths: () => /^\/volumes(?:\/|$)/,
+  httpPaths: /^\/volumes(?:\/|$)/,
   blobLog: { prefix: '__volume.', noun: 'volume', featureLevel: FeatureLevel.EXPORTS },
   load: () => import('./volumes.ts'),
 } satisfies ServiceDefinition

@@ -11,14 +11,17 @@
  * - A bad request writes nothing. The records of one partition are in one batch. If there are several
  *   partitions, the topic's own checks see every batch before the first one is sent.
  */
+
 import * as v from 'valibot'
 import type { HttpRequest } from '../../../base/http/http.ts'
 import type { OutgoingRecord } from '../../../client/producer.ts'
 import { InvalidRecordsError } from '../../../protocol/errors.ts'
 import { buildBatch } from '../../../protocol/record.ts'
+import { Operation } from '../../../security/acl.ts'
 import { failureOf, refusal } from '../../api/failure.ts'
 import { checkInput, natural, topicName } from '../../api/input.ts'
 import { limitText } from '../../api/limit-text.ts'
+import { onTopic } from '../../api/rights.ts'
 import { json } from '../../router.ts'
 import type { TopicImage } from '../../service.ts'
 import type { Bus, Host } from '../core/context.ts'
@@ -81,6 +84,7 @@ export const publishRoutes = {
   'POST /topics/:topic': route({
     summary: 'Stores any body, or CloudEvents in binary, structured or batch mode.',
     input: Input,
+    right: ({ topic }) => [onTopic(topic, Operation.WRITE)],
     headers,
     rawBodies: { [STRUCTURED_TYPE]: Event, [BATCH_TYPE]: v.array(Event), '*/*': undefined },
     responses: {

@@ -16,7 +16,7 @@ import type { Principal } from '../../../security/authorizer.ts'
 import { refusal } from '../../api/failure.ts'
 import { between } from '../../api/input.ts'
 import { limitText } from '../../api/limit-text.ts'
-import { onGroup, onTopic, requireRights } from '../../api/rights.ts'
+import { onGroup, onTopic } from '../../api/rights.ts'
 import { json } from '../../router.ts'
 import type { Bus } from '../core/context.ts'
 import { callBroker, remote } from '../core/remote.ts'
@@ -176,11 +176,6 @@ export const settleReceipts = remote('settleReceipts', async (settlement: Settle
 
 async function receive({ group }: { group: string }, call: Call, demand: Demand): Promise<HttpResponse> {
   const { bus, host } = call
-  // The member may have been started by a request from another address, or before a right was taken away.
-  requireRights(
-    [onGroup(group, Operation.READ), ...demand.topics.map(one => onTopic(one, Operation.READ))],
-    call,
-  )
   const [memberId, locks] = await bus.part(Queues).receive(group, demand, call)
   const parts = []
   for (const { delivery, token } of locks) {
@@ -201,7 +196,6 @@ async function receive({ group }: { group: string }, call: Call, demand: Demand)
 
 async function settle(group: string, action: Action, all: string[], call: Call): Promise<HttpResponse> {
   const { bus, host, principal } = call
-  requireRights([onGroup(group, Operation.READ)], call)
   const verdicts = new Map(all.map((receipt): [string, Verdict] => [receipt, 'stale']))
   const byBroker = Map.groupBy(verdicts.keys(), receipt => Number(RECEIPT.exec(receipt)?.[1]))
   await Promise.all(
@@ -235,6 +229,7 @@ function settling(action: Action, summary: string) {
     summary,
     input: OfGroup,
     body: Receipts,
+    right: ({ group }) => [onGroup(group, Operation.READ)],
     responses: {
       204: { description: 'All receipts have taken effect.' },
       409: { description: 'The listed receipts are stale. The others have taken effect.', schema: Refused },
@@ -249,6 +244,11 @@ export const queueRoutes = {
     summary: 'Locks events for a worker of a share group, and waits if there are none.',
     input: OfGroup,
     body: Demand,
+    // The member may have been started by a request from another address, or before a right was taken away.
+    right: ({ group }, { topics }) => [
+      onGroup(group, Operation.READ),
+      ...topics.map(topic => onTopic(topic, Operation.READ)),
+    ],
     responses: { 200: { description: 'The events with their receipts, or none.', schema: Received } },
     serve: receive,
   }),

@@ -10,9 +10,9 @@ import { Place } from '../../../client/offsets.ts'
 import { Operation } from '../../../security/acl.ts'
 import { refusal } from '../../api/failure.ts'
 import { between, topicName } from '../../api/input.ts'
-import { onTopic, requireRights } from '../../api/rights.ts'
+import { onTopic } from '../../api/rights.ts'
 import { json } from '../../router.ts'
-import type { Bus } from '../core/context.ts'
+import type { ServiceHost } from '../../service.ts'
 import { route } from '../core/route.ts'
 import { filtersSchema } from '../events/filter.ts'
 import { parseId } from '../events/position.ts'
@@ -46,10 +46,11 @@ export const streamRoutes = {
     }),
     responses: { 200: { description: 'One CloudEvent in JSON for each committed record.', type: TYPE } },
     authenticate,
-    async serve({ topic, from, filter: conditions = [] }, call) {
-      const { bus, request } = call
+    right: ({ topic }) => [onTopic(topic, Operation.READ)],
+    async serve({ topic, from, filter: conditions = [] }, call): Promise<HttpResponse> {
+      const { bus, host, request } = call
       const start = startOf(request.header('last-event-id'), from)
-      const stream = new Stream(call, { topic, conditions, authenticate: () => authenticate(request, bus) })
+      const stream = new Stream(call, { topic, conditions, authenticate: () => authenticate(request, host) })
       const streams = bus.part(Streams)
       const leave = () => streams.counts.open--
       streams.admit()
@@ -61,7 +62,7 @@ export const streamRoutes = {
           status: 200,
           headers: HEADERS,
           body: write =>
-            write(retryLine(bus) + opening)
+            write(retryLine(host) + opening)
               .then(() => stream.run(write))
               .finally(leave),
         }
@@ -70,12 +71,12 @@ export const streamRoutes = {
         throw error
       }
     },
-    respondToFailure(failure, { header }, bus): HttpResponse | undefined {
+    respondToFailure(failure, { header }, host): HttpResponse | undefined {
       // A topic that a client has followed before may be about to be created again.
       const mayPass =
         failure.status >= 500 || failure.status === 429 || (failure.status === 404 && header('last-event-id'))
       if (!mayPass || !header('accept')?.includes(TYPE)) return undefined
-      return { status: 200, headers: HEADERS, body: retryLine(bus) + noticeOf('failure', failure) }
+      return { status: 200, headers: HEADERS, body: retryLine(host) + noticeOf('failure', failure) }
     },
   }),
 
@@ -89,9 +90,9 @@ export const streamRoutes = {
     responses: {
       200: { description: 'The ticket.', schema: v.object({ ticket: v.string(), expires: v.string() }) },
     },
+    right: (_, { topic }) => [onTopic(topic, Operation.READ)],
     async serve(_, call, { topic, seconds }) {
       const { host, principal } = call
-      requireRights([onTopic(topic, Operation.READ)], call)
       const expiresMs = host.clock.wall() + seconds * 1_000
       const ticket = await host.sessions.issueTicket(principal, topic, seconds * 1_000)
       return json(
@@ -103,7 +104,7 @@ export const streamRoutes = {
   }),
 }
 
-function authenticate(request: HttpRequest, { host }: Bus) {
+function authenticate(request: HttpRequest, host: ServiceHost) {
   const ticket = queryOf(request.url).get('ticket')
   if (ticket === null) return host.authenticate(request)
   const topic = decodeURIComponent(pathOf(request.url).split('/').at(-2)!)
@@ -121,6 +122,6 @@ function startOf(lastEventId: string | undefined, from: string): Start {
   throw refusal(400, 'INVALID_REQUEST', `from: ${remedy}`)
 }
 
-function retryLine({ host }: Bus): string {
+function retryLine(host: ServiceHost): string {
   return `retry: ${RETRY_MS + host.random.below(RETRY_MS)}\n\n`
 }

@@ -69,7 +69,6 @@ export class Stream {
   async locate(start: Start): Promise<string> {
     const { host, principal } = this.#call
     const { topic } = this.#options
-    requireRights([onTopic(topic, Operation.READ)], this.#call)
     return withClient(host, principal, async client => {
       const [found] = await client.refresh([topic])
       const code = found?.errorCode ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION

@@ -1,7 +1,7 @@
 /** The routes for mirrors. The rights on the group `mirror.NAME` say who may see or delete one. */
 import * as v from 'valibot'
 import { Operation } from '../../../security/acl.ts'
-import { onGroup, requireRights } from '../../api/rights.ts'
+import { onGroup } from '../../api/rights.ts'
 import { json } from '../../router.ts'
 import type { Caller } from '../../service.ts'
 import { route } from '../core/route.ts'
@@ -30,9 +30,9 @@ export const mirrorRoutes = {
       200: { description: 'The mirror exists, and now runs as the caller.', schema: DescribedMirror },
       201: { description: 'The new mirror.', schema: DescribedMirror },
     },
+    // The owner checks all rights. Without this one, a caller must not even create `__push_state`.
+    right: ({ name }) => [onGroup(groupOf(name), Operation.READ)],
     async serve({ name }, call, request) {
-      // The owner checks all rights. Without this one, a caller must not even create `__push_state`.
-      requireRights([onGroup(groupOf(name), Operation.READ)], call)
       const { user, host, proof } = call.principal as Caller
       const wanted = { ...request, name, creator: { user, host, proof }, storeUser: await storeUserOf(call) }
       const { isNew, mirror } = await put.call(call.bus, name, wanted)
@@ -46,6 +46,7 @@ export const mirrorRoutes = {
     responses: {
       200: { description: 'The mirrors.', schema: v.object({ mirrors: v.array(DescribedMirror) }) },
     },
+    right: 'filtered',
     async serve(_, { bus, host, principal }) {
       const mirrors = (await list.call(bus, {})).filter(({ name }) =>
         host.allows(principal, onGroup(groupOf(name))),
@@ -58,8 +59,8 @@ export const mirrorRoutes = {
     summary: 'Says how far a mirror has come, or why it fails.',
     input: Named,
     responses: { 200: { description: 'The mirror.', schema: DescribedMirror } },
+    right: ({ name }) => [onGroup(groupOf(name))],
     async serve({ name }, call) {
-      requireRights([onGroup(groupOf(name))], call)
       return json(200, await describe.call(call.bus, name, {}))
     },
   }),
@@ -68,8 +69,8 @@ export const mirrorRoutes = {
     summary: 'Stops a mirror. Its topic stays.',
     input: Named,
     responses: { 204: { description: 'The mirror writes no more.' } },
+    right: ({ name }) => [onGroup(groupOf(name), Operation.DELETE)],
     async serve({ name }, call) {
-      requireRights([onGroup(groupOf(name), Operation.DELETE)], call)
       await remove.call(call.bus, name, {})
       return { status: 204 }
     },

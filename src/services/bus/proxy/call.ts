@@ -4,10 +4,12 @@
  * A route throws a `refusal` or a `KafkaError`, as in the rest of the bus, so that an error can cross to
  * another broker. Only the client sees Confluent's form, `{"error_code":40403,"message":"…"}`.
  */
+
 import type { HttpError, HttpRequest, HttpResponse } from '../../../base/http/http.ts'
 import { JsonError } from '../../../base/json/json-parser.ts'
 import type { Principal } from '../../../security/authorizer.ts'
 import { failureOf, refusal } from '../../api/failure.ts'
+import type { RouteRight } from '../../api/route.ts'
 import type { RouteMatch } from '../../router.ts'
 import type { Bus, Host } from '../core/context.ts'
 
@@ -19,6 +21,16 @@ export interface Call {
 }
 
 export type Handler = (call: Call) => Promise<HttpResponse>
+
+export interface ProxyRoute {
+  readonly right: Exclude<RouteRight<Call['parameters']>, 'public'>
+  readonly serve: Handler
+}
+
+/** Declares a route that does its work with a Kafka client of the caller, whose rights the broker checks. */
+export function delegated(serve: Handler): ProxyRoute {
+  return { right: 'delegated', serve }
+}
 
 /** The numbers of records for the metrics. */
 export class Totals {

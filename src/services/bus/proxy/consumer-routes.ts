@@ -20,10 +20,11 @@ import type { Bus } from '../core/context.ts'
 import { callBroker, remote } from '../core/remote.ts'
 import {
   type Call,
+  delegated,
   FORMATS,
   type Format,
   formatOf,
-  type Handler,
+  type ProxyRoute,
   proxyError,
   respond,
   Totals,
@@ -151,12 +152,12 @@ const settle = remote(
 
 export const PROXY_REMOTES = [findInstance, operate, settle]
 
-export const CONSUMER_ROUTES: Routes<Handler> = {
-  'POST /consumers/:group': create,
+export const CONSUMER_ROUTES: Routes<ProxyRoute> = {
+  'POST /consumers/:group': { right: ({ group }) => [onGroup(group!)], serve: create },
   ...Object.fromEntries(
     Object.keys(OPERATIONS).map(operation => [
       operation.replace(' ', ' /consumers/:group/instances/:instance'),
-      (call: Call) => forward(operation, call),
+      delegated(call => forward(operation, call)),
     ]),
   ),
 }
@@ -164,7 +165,6 @@ export const CONSUMER_ROUTES: Routes<Handler> = {
 async function create(call: Call): Promise<HttpResponse> {
   const { bus, principal, request } = call
   const { group } = checkInput(call.parameters, v.object({ group: name }))
-  requireRights([onGroup(group)], { host: bus.host, principal })
   const body = checkBody((await readBody(call)) ?? {}, creationBody)
   const choose = <Value>(field: keyof typeof body, values: Readonly<Record<string, Value>>): Value => {
     const text = String(body[field])

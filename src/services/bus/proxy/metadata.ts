@@ -9,10 +9,10 @@ import { readBounds } from '../../../client/offsets.ts'
 import { refusal } from '../../api/failure.ts'
 import type { Routes } from '../../router.ts'
 import { withClient } from '../core/context.ts'
-import { type Call, type Handler, proxyError, respond, V2, V3 } from './call.ts'
+import { type Call, delegated, type ProxyRoute, proxyError, respond, V2, V3 } from './call.ts'
 
-export const METADATA_ROUTES: Routes<Handler> = {
-  'GET /': async () => respond({}),
+export const METADATA_ROUTES: Routes<ProxyRoute> = {
+  'GET /': { right: 'filtered', serve: async () => respond({}) },
   'GET /brokers': describing(async client => {
     await client.refresh([])
     return { brokers: [...client.view.brokers.keys()] }
@@ -38,9 +38,12 @@ export const METADATA_ROUTES: Routes<Handler> = {
     const [bounds] = await readBounds(client, [{ topic: call.parameters.topic!, partition }])
     return { beginning_offset: bounds!.start, end_offset: bounds!.end }
   }),
-  'GET /v3/clusters': async call =>
-    respond(listJson('KafkaClusterList', `${baseUrlOf(call)}/v3/clusters`, [clusterJson(call)]), V3),
-  'GET /v3/clusters/:cluster': async call => respond(clusterJson(call), V3),
+  'GET /v3/clusters': {
+    right: 'filtered',
+    serve: async call =>
+      respond(listJson('KafkaClusterList', `${baseUrlOf(call)}/v3/clusters`, [clusterJson(call)]), V3),
+  },
+  'GET /v3/clusters/:cluster': { right: 'filtered', serve: async call => respond(clusterJson(call), V3) },
   'GET /v3/clusters/:cluster/topics': describing(async (client, call) => {
     const cluster = clusterJson(call)
     const topics = (await allTopics(client)).filter(isListed).map(topic => topicJson(topic, cluster))
@@ -75,9 +78,10 @@ export function requireCluster({ bus, parameters }: Call): string {
   throw refusal(404, 'NOT_FOUND', `there is no such cluster: the id of this one is ${clusterId}`)
 }
 
-function describing(describe: (client: KafkaClient, call: Call) => Promise<unknown>, type = V2): Handler {
-  return call =>
-    withClient(call.bus.host, call.principal, async client => respond(await describe(client, call), type))
+function describing(describe: (client: KafkaClient, call: Call) => Promise<unknown>, type = V2): ProxyRoute {
+  return delegated(call =>
+    withClient(call.bus.host, call.principal, async client => respond(await describe(client, call), type)),
+  )
 }
 
 async function allTopics(client: KafkaClient): Promise<TopicView[]> {

@@ -2,24 +2,27 @@
  * Serves the API of Confluent's REST Proxy: v2, and of v3 the cluster, its topics and produce.
  * docs/reference/rest-proxy.md lists the routes, and the differences.
  */
+
 import { HttpError, type HttpHandler, pathOf } from '../../../base/http/http.ts'
 import { refusal } from '../../api/failure.ts'
-import { routeFinder } from '../../router.ts'
+import { requireRouteRight } from '../../api/rights.ts'
+import { type Routes, routeFinder } from '../../router.ts'
 import type { Bus } from '../core/context.ts'
-import { errorOf, type Handler, Totals, V2, V3 } from './call.ts'
+import { delegated, errorOf, type ProxyRoute, Totals, V2, V3 } from './call.ts'
 import { CONSUMER_ROUTES } from './consumer-routes.ts'
 import { Instances } from './instances.ts'
 import { METADATA_ROUTES } from './metadata.ts'
 import { produce } from './produce.ts'
 import { produceStream } from './produce-stream.ts'
 
-const findRoute = routeFinder<Handler>({
-  'POST /topics/:topic': produce,
-  'POST /topics/:topic/partitions/:partition': produce,
-  'POST /v3/clusters/:cluster/topics/:topic/records': produceStream,
+export const PROXY_ROUTES: Routes<ProxyRoute> = {
+  'POST /topics/:topic': delegated(produce),
+  'POST /topics/:topic/partitions/:partition': delegated(produce),
+  'POST /v3/clusters/:cluster/topics/:topic/records': delegated(produceStream),
   ...CONSUMER_ROUTES,
   ...METADATA_ROUTES,
-})
+}
+const findRoute = routeFinder(PROXY_ROUTES)
 
 export function openProxy(bus: Bus): HttpHandler {
   const { host } = bus
@@ -47,7 +50,8 @@ export function openProxy(bus: Bus): HttpHandler {
       const found = findRoute(request.method, path.split('/'))
       if (!('handler' in found)) throw unknownRoute(found.methods)
       const principal = await host.authenticate(request)
-      return await found.handler({ bus, principal, request, parameters: found.parameters })
+      requireRouteRight(found.handler.right, { host, principal }, found.parameters)
+      return await found.handler.serve({ bus, principal, request, parameters: found.parameters })
     } catch (error) {
       if (request.signal.aborted) throw error
       const { status, body } = errorOf(error, host)

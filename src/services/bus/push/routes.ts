@@ -2,16 +2,18 @@
  * The routes of subscriptions. Any broker takes a request, checks what needs no state, and passes it on to
  * the subscription's owner. The right on the group comes first, so a stranger cannot find out which exist.
  */
+
 import * as v from 'valibot'
 import { Operation } from '../../../security/acl.ts'
 import type { Principal } from '../../../security/authorizer.ts'
 import { refusal } from '../../api/failure.ts'
 import { limitText } from '../../api/limit-text.ts'
-import { onGroup, requireRights } from '../../api/rights.ts'
+import { onGroup } from '../../api/rights.ts'
+import type { RouteResponse } from '../../api/route.ts'
 import { json } from '../../router.ts'
 import type { Host } from '../core/context.ts'
 import type { Remote } from '../core/remote.ts'
-import { type Call, type Route, route } from '../core/route.ts'
+import { type Call, route } from '../core/route.ts'
 import { Filter } from '../events/filter.ts'
 import { workerCall, workerList } from '../state/owner-calls.ts'
 import { TEST_MS_MAX } from './courier.ts'
@@ -56,9 +58,11 @@ const flows = workerList(subscriptions, 'flows', ({ name, runner }) => {
 })
 
 /** A route that the owner serves. Its only response has `status`, and by default the subscription. */
-interface Action<Body> extends Pick<Route<unknown, Body>, 'summary' | 'body'> {
+interface Action<Body> {
+  readonly summary: string
+  readonly body?: v.GenericSchema<unknown, Body>
   readonly status?: number
-  readonly response?: Route['responses'][number]
+  readonly response?: RouteResponse
   /** The right on the group. The default is READ. */
   readonly operation?: number
   readonly isRead?: boolean
@@ -74,9 +78,9 @@ function action<Body = undefined>(method: string, definition: Action<Body>) {
   const served = route({
     ...declared,
     input: named,
+    right: ({ name }) => [onGroup(groupOf(name), operation)],
     responses: { [status]: response },
     async serve({ name }, call, body: Body) {
-      requireRights([onGroup(groupOf(name), operation)], call)
       const output = await remote.call(call.bus, name, { principal: call.principal, body })
       return status === 204 ? { status } : json(status, output)
     },
@@ -154,6 +158,7 @@ export const subscriptionRoutes = {
   'GET /subscriptions': route({
     summary: 'Lists the subscriptions that the caller may describe.',
     input: v.strictObject({}),
+    right: 'filtered',
     responses: {
       200: {
         description: 'In the order of their names.',
@@ -169,12 +174,13 @@ export const subscriptionRoutes = {
     summary: 'Creates a subscription, or replaces its fields. Delivery then has the rights of the caller.',
     input: named,
     body: specSchema,
+    right: ({ name }, fields) => rightsToDeliver(name, fullSpecOf(name, fields)),
     responses: {
       200: VIEW,
       201: { ...VIEW, description: 'The new subscription. Its secret is shown only once.' },
     },
-    async serve({ name }, call, { deadLetterTopic = `dlq.${name}`, ...fields }) {
-      const spec = { ...fields, topics: [...new Set(fields.topics)], deadLetterTopic }
+    async serve({ name }, call, fields) {
+      const spec = fullSpecOf(name, fields)
       await checkSpec(name, spec, call)
       const view = await put.call(call.bus, name, { principal: call.principal, body: spec })
       return json(view.secret === undefined ? 200 : 201, view)
@@ -191,12 +197,18 @@ export const subscriptionRemotes: readonly Remote[] = [
   ...Object.values(actions).map(({ remote }) => remote),
 ]
 
+function fullSpecOf(
+  name: string,
+  { deadLetterTopic = `dlq.${name}`, ...fields }: v.InferOutput<typeof specSchema>,
+): FullSpec {
+  return { ...fields, topics: [...new Set(fields.topics)], deadLetterTopic }
+}
+
 async function checkSpec(name: string, spec: FullSpec, call: Call): Promise<void> {
   const { bus, host } = call
   const check = (field: string, problem: string | undefined) => {
     if (problem) throw refusal(400, 'INVALID_REQUEST', `${field}: ${problem}`)
   }
-  requireRights(rightsToDeliver(name, spec), call)
   check('headers', headersProblemOf(spec.headers))
   check('filters', await new Filter(spec.filters, bus.part(PushResources).thread).findFault())
   check('sink', await checkSink(bus, spec.sink))

@@ -32,8 +32,12 @@ export interface Operation {
   readonly parameters?: readonly string[]
   /** A header that selects this operation: `x-amz-copy-source`. */
   readonly header?: string
-  /** The right that the caller needs on the bucket. Without it, the handler checks. */
-  readonly right?: Right
+  /**
+   * The right that the caller needs on the bucket. With `filtered`, the handler shows only the buckets that
+   * the caller may describe. With `form`, the signature is in the body, so the handler checks it and its
+   * rights.
+   */
+  readonly right: Right | 'filtered' | 'form'
   /** Throws a `Refusal` of `s3Error` for an error of S3. */
   handle(call: S3Call): Promise<HttpResponse>
 }

@@ -92,7 +92,8 @@ export class S3Server {
     const call = this.#callOf(request, exchange, keys, signed)
     const isDownload = operation.name === 'GetObject' || operation.name === 'HeadObject'
     const publicKey = isDownload && !call.query.has('versionId') ? key : undefined
-    if (operation.right) await call.authorize(operation.right, bucketName, publicKey)
+    const { right } = operation
+    if (right !== 'filtered' && right !== 'form') await call.authorize(right, bucketName, publicKey)
     else if (keys.isOpen && isForeign(request) && !exchange.cors) throw s3Error('AccessDenied', FOREIGN)
     const faults = host.faultsFor(operation.name, bucketName)
     const handle = () => operation.handle(call)

@@ -14,7 +14,7 @@ import { KafkaError } from '../../../protocol/errors.ts'
 import { type Routes, routeFinder } from '../../router.ts'
 import type { ServiceHost } from '../../service.ts'
 import { Code, RegistryError } from '../state/errors.ts'
-import { Call, type Parts, RawText, type Route } from './call.ts'
+import { Call, type Parts, RawText, type Route, route } from './call.ts'
 import { DEFAULT_TYPE, responseTypeOf } from './media.ts'
 import { Rights } from './rights.ts'
 import { schemaRoutes } from './schemas.ts'
@@ -25,23 +25,24 @@ import { subjectRoutes } from './subjects.ts'
 const API_VERSION = '8.3.1'
 
 const otherRoutes: Routes<Route> = {
-  'GET /': () => ({}),
-  'POST /': () => ({}),
-  'GET /v1/metadata/id': (_, { clusterId }) => ({
+  'GET /': route('filtered', () => ({})),
+  'POST /': route('filtered', () => ({})),
+  'GET /v1/metadata/id': route('filtered', (_, { clusterId }) => ({
     scope: {
       path: [],
       clusters: { 'kafka-cluster': clusterId(), 'schema-registry-cluster': 'schema-registry' },
     },
-  }),
-  'GET /v1/metadata/version': () => ({ version: API_VERSION, commitId: 'loggerhead' }),
-  'GET /v1/metadata/deployment': () => ({ attributes: [] }),
+  })),
+  'GET /v1/metadata/version': route('filtered', () => ({ version: API_VERSION, commitId: 'loggerhead' })),
+  'GET /v1/metadata/deployment': route('filtered', () => ({ attributes: [] })),
   // Serializers ask these first, and use the name of the topic if they find none.
-  'GET /associations/resources/:namespace/:name': () => [],
-  'GET /associations/resources/:id': () => [],
-  'GET /associations/subjects/:subject': () => [],
+  'GET /associations/resources/:namespace/:name': route('filtered', () => []),
+  'GET /associations/resources/:id': route('filtered', () => []),
+  'GET /associations/subjects/:subject': route('filtered', () => []),
 }
 
-const findRoute = routeFinder({ ...schemaRoutes, ...subjectRoutes, ...scopeRoutes, ...otherRoutes })
+export const REGISTRY_ROUTES = { ...schemaRoutes, ...subjectRoutes, ...scopeRoutes, ...otherRoutes }
+const findRoute = routeFinder(REGISTRY_ROUTES)
 
 /** Size of the parts in which a long list is sent. */
 const PART_BYTES = 64 << 10
@@ -81,11 +82,12 @@ export async function callRoute(
   request: Omit<HttpRequest, 'clientHost'>,
   rights: Rights,
   parts: Parts,
-  { handler, ...match } = routeOf(request),
+  { handler: { right, serve }, ...match } = routeOf(request),
 ): Promise<unknown> {
-  const call = new Call(request, parts, { rights, ...match })
+  const call = new Call(request, parts, { rights, right, ...match })
   try {
-    return await handler(call, parts)
+    if (typeof right === 'function') right(call)
+    return await serve(call, parts)
   } finally {
     call.end()
   }

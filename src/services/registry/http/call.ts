@@ -1,5 +1,7 @@
 /** A request of the API as its route sees it: who asks, the parameters, and the body. */
+
 import { isUtf8 } from 'node:buffer'
+import { assert } from '../../../base/assert.ts'
 import type { TurnBudget } from '../../../base/clock.ts'
 import type { HttpRequest } from '../../../base/http/http.ts'
 import type { Fault } from '../../../schemas/tasks.ts'
@@ -27,8 +29,23 @@ export interface Parts {
   readonly clusterId: () => string
 }
 
-/** Returns the value for the body of the response: a `RawText`, any JSON, or null for none. */
-export type Route = (call: Call, parts: Parts) => unknown
+export interface Route {
+  /**
+   * The permission that an authenticated caller needs:
+   *
+   * - an operation on the subject in the path. That may be an alias, so `Call.subject` checks it, against the
+   *   same state that the route uses.
+   * - `filtered`: the route shows only the subjects for which `Rights.maySee` is true.
+   * - a function, which throws before the route runs.
+   */
+  readonly right: 'DESCRIBE' | 'WRITE' | 'DELETE' | 'filtered' | ((call: Call) => void)
+  /** Returns the value for the body of the response: a `RawText`, any JSON, or null for none. */
+  readonly serve: (call: Call, parts: Parts) => unknown
+}
+
+export function route(right: Route['right'], serve: Route['serve']): Route {
+  return { right, serve }
+}
 
 /** A body that is sent as it is. */
 export class RawText {
@@ -54,15 +71,23 @@ export class Call {
   readonly context: string | undefined
   readonly #request: Omit<HttpRequest, 'clientHost'>
   readonly #parts: Parts
+  readonly #right: Route['right']
   #leave: (() => void) | undefined
 
   constructor(
     request: Omit<HttpRequest, 'clientHost'>,
     parts: Parts,
-    { rights, parameters, query, context }: Pick<Call, 'rights' | 'parameters' | 'query' | 'context'>,
+    {
+      right,
+      rights,
+      parameters,
+      query,
+      context,
+    }: Pick<Route, 'right'> & Pick<Call, 'rights' | 'parameters' | 'query' | 'context'>,
   ) {
     this.#request = request
     this.#parts = parts
+    this.#right = right
     this.rights = rights
     this.parameters = parameters
     this.query = query
@@ -79,10 +104,12 @@ export class Call {
     return qualify(this.parameters.subject ?? '', this.context)
   }
 
-  /** Returns the subject that the path means, if the user may do something with it. */
-  subject(state: RegistryState, operation: Parameters<Rights['require']>[0]): string {
+  /** Returns the subject that the path means, if the user has the route's right to it. */
+  subject(state: RegistryState): string {
+    const right = this.#right
+    assert(typeof right === 'string' && right !== 'filtered', 'the route declares no right to a subject')
     const subject = resolveAlias(state, this.scope)
-    this.rights.require(operation, subject)
+    this.rights.require(right, subject)
     return subject
   }
 
@@ -184,12 +211,8 @@ export class Call {
   /**
    * Returns the subject in the path, if the user may use it, and may see all that a schema for it refers to.
    */
-  subjectFor(
-    { definition }: Pick<Proposal, 'definition'>,
-    state: RegistryState,
-    operation: 'DESCRIBE' | 'WRITE',
-  ): string {
-    const subject = this.subject(state, operation)
+  subjectFor({ definition }: Pick<Proposal, 'definition'>, state: RegistryState): string {
+    const subject = this.subject(state)
     for (const reference of definition.references ?? []) this.rights.require('DESCRIBE', reference.subject)
     // A refusal may quote any of the schemas to which these refer in turn.
     for (const { version } of dependenciesOf({ ...this.#parts.store.view, state }, subject, definition))

@@ -6,15 +6,18 @@ import { Code, RegistryError } from '../state/errors.ts'
 import { findById, hasPrefix, resolveAlias, subjectsWith, type View } from '../state/queries.ts'
 import type { RegistryState, StoredSchema, Version } from '../state/state.ts'
 import { isContext, qualify } from '../state/subjects.ts'
-import { type Call, type Parts, RawText, type Route } from './call.ts'
+import { type Call, type Parts, RawText, type Route, route } from './call.ts'
 import { describeSchema, describeVersion, reformat } from './descriptions.ts'
 import { SCHEMAS_MAX } from './subjects.ts'
 
 export const schemaRoutes: Routes<Route> = {
-  'GET /schemas/ids/:id': readById,
-  'GET /schemas/ids/:id/schema': async (call, parts) => new RawText((await readById(call, parts)).schema),
+  'GET /schemas/ids/:id': route('filtered', readById),
+  'GET /schemas/ids/:id/schema': route(
+    'filtered',
+    async (call, parts) => new RawText((await readById(call, parts)).schema),
+  ),
 
-  'GET /schemas/ids/:id/subjects': (call, { store }) =>
+  'GET /schemas/ids/:id/subjects': route('filtered', (call, { store }) =>
     store.read(async ({ state }) => {
       let last: string | undefined
       return listVersions(call, state, ({ subject }) => {
@@ -23,11 +26,13 @@ export const schemaRoutes: Routes<Route> = {
         return isNew ? [subject] : []
       })
     }),
+  ),
 
-  'GET /schemas/ids/:id/versions': (call, { store }) =>
+  'GET /schemas/ids/:id/versions': route('filtered', (call, { store }) =>
     store.read(({ state }) => listVersions(call, state, ({ subject, version }) => [{ subject, version }])),
+  ),
 
-  'GET /schemas/guids/:guid': (call, parts) => {
+  'GET /schemas/guids/:guid': route('filtered', (call, parts) => {
     const guid = call.parameters.guid!.toLowerCase()
     const find = (state: RegistryState) => state.findByGuid(guid)[0]?.versions[0]
     return readOne(
@@ -37,17 +42,18 @@ export const schemaRoutes: Routes<Route> = {
       state => state.findByGuid(guid),
       (version, view) => reformat(call, parts, view, version.subject, describeSchema(version)),
     )
-  },
+  }),
 
-  'GET /schemas/guids/:guid/ids': (call, { store }) =>
+  'GET /schemas/guids/:guid/ids': route('filtered', (call, { store }) =>
     store.read(({ state }) =>
       call.page(state.findByGuid(call.parameters.guid!.toLowerCase()), ({ context, id, versions }) =>
         versions.some(({ subject }) => call.rights.maySee(subject)) ? [{ context, id }] : [],
       ),
     ),
+  ),
 
-  'GET /schemas/types': () => SCHEMA_TYPES,
-  'GET /schemas': (call, { store }) => store.read(({ state }) => listSchemas(call, state)),
+  'GET /schemas/types': route('filtered', () => SCHEMA_TYPES),
+  'GET /schemas': route('filtered', (call, { store }) => store.read(({ state }) => listSchemas(call, state))),
 }
 
 /** Finds a version. A state that is not `isCurrent` may lack the latest writes. */

@@ -5,25 +5,29 @@ import { Code, RegistryError } from '../state/errors.ts'
 import { optional, text } from '../state/fields.ts'
 import { configOf, modeOf, ownConfigOf, ownModeOf, subjectsWith } from '../state/queries.ts'
 import { DEFAULT_CONTEXT } from '../state/subjects.ts'
-import type { Call, Parts, Route } from './call.ts'
+import { type Call, type Parts, type Route, route } from './call.ts'
 
 const OWN_MODES = MODES.filter(mode => mode !== 'FORWARD')
 
-export const scopeRoutes: Routes<Route> = {
-  'GET /config': describeConfig,
-  'GET /config/:subject': describeConfig,
-  'PUT /config': setConfig,
-  'PUT /config/:subject': setConfig,
-  'DELETE /config': deleteConfig,
-  'DELETE /config/:subject': deleteConfig,
-  'GET /mode': describeMode,
-  'GET /mode/:subject': describeMode,
-  'PUT /mode': setMode,
-  'PUT /mode/:subject': setMode,
-  'DELETE /mode': deleteMode,
-  'DELETE /mode/:subject': deleteMode,
+const reader = ({ rights, scope }: Call) => rights.requireReader(scope)
+const owner = ({ rights, scope }: Call) => rights.requireOwner(scope)
+const administrator = ({ rights }: Call) => rights.requireAdministrator()
 
-  'GET /contexts': (call, { store }) =>
+export const scopeRoutes: Routes<Route> = {
+  'GET /config': route(reader, describeConfig),
+  'GET /config/:subject': route(reader, describeConfig),
+  'PUT /config': route(owner, setConfig),
+  'PUT /config/:subject': route(owner, setConfig),
+  'DELETE /config': route(owner, deleteConfig),
+  'DELETE /config/:subject': route(owner, deleteConfig),
+  'GET /mode': route(reader, describeMode),
+  'GET /mode/:subject': route(reader, describeMode),
+  'PUT /mode': route(owner, setMode),
+  'PUT /mode/:subject': route(owner, setMode),
+  'DELETE /mode': route(owner, deleteMode),
+  'DELETE /mode/:subject': route(owner, deleteMode),
+
+  'GET /contexts': route('filtered', (call, { store }) =>
     store.read(async ({ state }) => {
       const visible = [DEFAULT_CONTEXT]
       const isVisible = (subject: string | undefined) => subject !== undefined && call.rights.maySee(subject)
@@ -33,11 +37,11 @@ export const scopeRoutes: Routes<Route> = {
       const prefix = call.query.get('contextPrefix') ?? ''
       return call.page(visible, context => (context.startsWith(prefix) ? [context] : []))
     }),
+  ),
 
-  'DELETE /contexts/:subject': (call, { store }) => {
-    call.rights.requireAdministrator()
-    return store.write({ kind: 'delete-context', context: contextNamed(call.parameters.subject!) })
-  },
+  'DELETE /contexts/:subject': route(administrator, (call, { store }) =>
+    store.write({ kind: 'delete-context', context: contextNamed(call.parameters.subject!) }),
+  ),
 }
 
 /** Returns the context that a path names as `.staging`, `staging` or `:.staging:`. */
@@ -50,7 +54,6 @@ export function contextNamed(text: string): string {
 
 function describeConfig(call: Call, { store }: Parts) {
   const { scope } = call
-  call.rights.requireReader(scope)
   return store.read(view => {
     const config = call.flag('defaultToGlobal') ? configOf(view, scope) : ownConfigOf(view, scope)
     if (config) return config
@@ -64,7 +67,6 @@ function describeConfig(call: Call, { store }: Parts) {
 /** A `PUT` calls the level `compatibility`, and all other requests `compatibilityLevel`. */
 async function setConfig(call: Call, { store }: Parts) {
   const { scope } = call
-  call.rights.requireOwner(scope)
   const fields = await call.fields()
   const wanted = optional(fields, 'compatibility', text)
   const level = LEVELS.find(level => level === wanted?.toUpperCase())
@@ -87,14 +89,12 @@ async function setConfig(call: Call, { store }: Parts) {
   )
 }
 
-function deleteConfig({ rights, scope }: Call, { store }: Parts) {
-  rights.requireOwner(scope)
+function deleteConfig({ scope }: Call, { store }: Parts) {
   return store.write({ kind: 'delete-config', scope })
 }
 
 function describeMode(call: Call, { store }: Parts) {
   const { scope } = call
-  call.rights.requireReader(scope)
   return store.read(({ state }) => {
     const mode = call.flag('defaultToGlobal') ? modeOf(state, scope) : ownModeOf(state, scope)
     if (mode) return { mode }
@@ -107,7 +107,6 @@ function describeMode(call: Call, { store }: Parts) {
 
 async function setMode(call: Call, { store }: Parts) {
   const { scope } = call
-  call.rights.requireOwner(scope)
   const fields = await call.fields()
   const wanted = optional(fields, 'mode', text)
   const mode = OWN_MODES.find(mode => mode === wanted?.toUpperCase())
@@ -123,6 +122,5 @@ async function setMode(call: Call, { store }: Parts) {
 }
 
 function deleteMode(call: Call, { store }: Parts) {
-  call.rights.requireOwner(call.scope)
   return store.write({ kind: 'delete-mode', scope: call.scope, isRecursive: call.flag('recursive') })
 }

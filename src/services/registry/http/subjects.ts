@@ -23,14 +23,14 @@ import {
 import { describeMatch, type Registered } from '../state/registration.ts'
 import { LATEST } from '../state/schema-definition.ts'
 import type { RegistryState, Version } from '../state/state.ts'
-import { type Call, type Parts, RawText, type Route } from './call.ts'
+import { type Call, type Parts, RawText, type Route, route } from './call.ts'
 import { describeVersion, reformat } from './descriptions.ts'
 
 /** The most entries that Confluent's registry returns of a list of schemas. */
 export const SCHEMAS_MAX = 1_000
 
 export const subjectRoutes: Routes<Route> = {
-  'GET /subjects': (call, { store }) =>
+  'GET /subjects': route('filtered', (call, { store }) =>
     store.read(({ state }) => {
       const [isOnly, includesDeleted] = [call.flag('deletedOnly'), call.flag('deleted')]
       const isListed = (subject: string) =>
@@ -42,11 +42,12 @@ export const subjectRoutes: Routes<Route> = {
         subject && isListed(subject) && call.rights.maySee(subject) ? [subject] : [],
       )
     }),
+  ),
 
-  async 'POST /subjects/:subject'(call, parts) {
+  'POST /subjects/:subject': route('DESCRIBE', async (call, parts) => {
     const proposal = await call.proposal()
     return parts.store.read(async inspection => {
-      const subject = call.subjectFor(proposal, inspection.state, 'DESCRIBE')
+      const subject = call.subjectFor(proposal, inspection.state)
       const match = await lookUpInContexts(inspection, { ...proposal, subject }, call.flag('deleted'))
       if (!match) throw missingSchema(inspection.state, subject, call.flag('deleted'))
       const { id, version, ...rest } = describeMatch(match)
@@ -57,18 +58,19 @@ export const subjectRoutes: Routes<Route> = {
         ...rest,
       })
     }, call)
-  },
+  }),
 
-  'DELETE /subjects/:subject': async (call, { store }) =>
+  'DELETE /subjects/:subject': route('DELETE', async (call, { store }) =>
     store.write({
       kind: 'delete-subject',
-      subject: call.subject(await store.sync(), 'DELETE'),
+      subject: call.subject(await store.sync()),
       isPermanent: call.flag('permanent'),
     }),
+  ),
 
-  'GET /subjects/:subject/metadata': (call, parts) =>
+  'GET /subjects/:subject/metadata': route('DESCRIBE', (call, parts) =>
     parts.store.read(async inspection => {
-      const subject = call.subject(inspection.state, 'DESCRIBE')
+      const subject = call.subject(inspection.state)
       const values = call.query.getAll('value')
       const wanted = [
         ...new Map(
@@ -89,10 +91,11 @@ export const subjectRoutes: Routes<Route> = {
       if (!version) throw missingSchema(inspection.state, subject, call.flag('deleted'))
       return reformat(call, parts, inspection, subject, describeVersion(version))
     }),
+  ),
 
-  'GET /subjects/:subject/versions': (call, { store }) =>
+  'GET /subjects/:subject/versions': route('DESCRIBE', (call, { store }) =>
     store.read(({ state }) => {
-      const subject = call.subject(state, 'DESCRIBE')
+      const subject = call.subject(state)
       const [isOnly, includesDeleted, isNegative] = ['deletedOnly', 'deleted', 'deletedAsNegative'].map(
         name => call.flag(name),
       )
@@ -102,11 +105,12 @@ export const subjectRoutes: Routes<Route> = {
         return (isOnly ? deletion : includesDeleted || !deletion) ? [version] : []
       })
     }),
+  ),
 
-  async 'POST /subjects/:subject/versions'(call, parts) {
+  'POST /subjects/:subject/versions': route('WRITE', async (call, parts) => {
     const { store } = parts
     const { fields, ...proposal } = await call.proposal()
-    const subject = call.subjectFor(proposal, await store.sync(), 'WRITE')
+    const subject = call.subjectFor(proposal, await store.sync())
     const [id = -1, version = 0] = [optional(fields, 'id', int32), optional(fields, 'version', int32)]
     if (id >= 0) call.rights.requireAdministrator()
     if (
@@ -130,35 +134,40 @@ export const subjectRoutes: Routes<Route> = {
     // The schema is stored. Without a leader, what it refers to is almost always here already.
     await store.sync().catch(() => {})
     return reformat(call, parts, store.view, subject, registered)
-  },
+  }),
 
-  'GET /subjects/:subject/versions/:version': readVersion,
-  'GET /subjects/:subject/versions/:version/schema': async (call, parts) =>
-    new RawText((await readVersion(call, parts)).schema),
+  'GET /subjects/:subject/versions/:version': route('DESCRIBE', readVersion),
+  'GET /subjects/:subject/versions/:version/schema': route(
+    'DESCRIBE',
+    async (call, parts) => new RawText((await readVersion(call, parts)).schema),
+  ),
 
-  'GET /subjects/:subject/versions/:version/referencedby': (call, { store }) =>
+  'GET /subjects/:subject/versions/:version/referencedby': route('DESCRIBE', (call, { store }) =>
     store.read(({ state }) => {
       const referrers = [...state.referrersOf(requireVersion(call, state, true))].sort((a, b) => a.id - b.id)
       const isShown = ({ deletion, subject }: Version) =>
         (!deletion || call.flag('deleted')) && call.rights.maySee(subject)
       return call.page(referrers, ({ id, versions }) => (versions.some(isShown) ? [id] : []), SCHEMAS_MAX)
     }),
+  ),
 
-  async 'DELETE /subjects/:subject/versions/:version'(call, { store }) {
+  'DELETE /subjects/:subject/versions/:version': route('DELETE', async (call, { store }) => {
     const { version } = call
-    const subject = call.subject(await store.sync(), 'DELETE')
+    const subject = call.subject(await store.sync())
     return store.write({ kind: 'delete-version', subject, version, isPermanent: call.flag('permanent') })
-  },
+  }),
 
-  'POST /compatibility/subjects/:subject/versions': (call, parts) =>
+  'POST /compatibility/subjects/:subject/versions': route('DESCRIBE', (call, parts) =>
     testCompatibility(call, parts, liveVersionsOf),
+  ),
 
-  'POST /compatibility/subjects/:subject/versions/:version': (call, parts) =>
+  'POST /compatibility/subjects/:subject/versions/:version': route('DESCRIBE', (call, parts) =>
     testCompatibility(call, parts, (state, subject) => {
       const version = findVersion(state, subject, call.version, false)
       if (!version && call.version !== LATEST) throw versionNotFound(call.version)
       return version ? [version] : []
     }),
+  ),
 }
 
 function readVersion(call: Call, parts: Parts) {
@@ -171,7 +180,7 @@ function readVersion(call: Call, parts: Parts) {
 /** Returns the version in the path. A subject that names no context is looked for in all. */
 function requireVersion(call: Call, state: RegistryState, includesDeleted: boolean): Version {
   const { version: number } = call
-  const subject = call.subject(state, 'DESCRIBE')
+  const subject = call.subject(state)
   for (const namesake of namesakesOf(state, subject)) {
     const version = findVersion(state, namesake, number, includesDeleted)
     if (version) return version
@@ -205,7 +214,7 @@ async function testCompatibility(
   const proposal = await call.proposal()
   const isVerbose = call.flag('verbose')
   const messages = await store.read(async inspection => {
-    const subject = call.subjectFor(proposal, inspection.state, 'DESCRIBE')
+    const subject = call.subjectFor(proposal, inspection.state)
     const versions = versionsOf(inspection.state, subject)
     try {
       const prepared = await prepare(inspection, { ...proposal, subject }, true)

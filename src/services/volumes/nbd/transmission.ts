@@ -22,6 +22,15 @@ const NO_PAYLOAD = { buffer: Buffer.alloc(0), release() {} }
 const LAST_CHUNK = 1
 
 const { READ, WRITE, DISC, FLUSH, TRIM, WRITE_ZEROES, BLOCK_STATUS } = Command
+/** The right that each command needs on the volume. No other command is served. */
+const COMMAND_RIGHTS: Readonly<Record<number, 'READ' | 'WRITE'>> = {
+  [READ]: 'READ',
+  [BLOCK_STATUS]: 'READ',
+  [FLUSH]: 'READ',
+  [WRITE]: 'WRITE',
+  [WRITE_ZEROES]: 'WRITE',
+  [TRIM]: 'WRITE',
+}
 /** The flags that a command may have, beside FUA. */
 const FLAGS: Readonly<Record<number, number>> = {
   [WRITE_ZEROES]: CommandFlag.NO_HOLE,
@@ -121,17 +130,16 @@ export class Transmission {
     if (command === WRITE) await this.#disk.write(offset, payload)
     else if (command === TRIM) await this.#disk.trim(offset, length)
     else if (command === WRITE_ZEROES) await this.#disk.writeZeros(offset, length)
-    else if (command !== FLUSH) refuse('Invalid', `the command ${command} is not supported`)
     return [simpleReply(request, 0)]
   }
 
   #check({ command, flags, offset, length }: Request): void {
     const { volume, size, attachment } = this.#agreement
     const isWrite = command === WRITE || command === WRITE_ZEROES
-    const isChange = isWrite || command === TRIM
-    if (isChange && !attachment)
+    const right = COMMAND_RIGHTS[command] ?? refuse('Invalid', `the command ${command} is not supported`)
+    if (right === 'WRITE' && !attachment)
       throw new Refusal('ReadOnly', `the export is read-only: only the one holder of ${volume.name} writes`)
-    this.#session.require(isChange ? 'WRITE' : 'READ', volume.name)
+    this.#session.require(right, volume.name)
     if (flags & ~(CommandFlag.FUA | (FLAGS[command] ?? 0)))
       refuse('Invalid', 'a flag does not fit the command')
     if (offset + length > size) refuse(isWrite ? 'NoSpace' : 'Invalid', `the export has only ${size} bytes`)

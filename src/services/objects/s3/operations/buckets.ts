@@ -22,6 +22,7 @@ export const bucketOperations: readonly Operation[] = [
     method: 'GET',
     target: 'service',
     parameters: ['prefix', 'max-buckets', 'continuation-token'],
+    right: 'filtered',
     handle: listBuckets,
   },
   { name: 'CreateBucket', method: 'PUT', target: 'bucket', right: 'CREATE', handle: create },

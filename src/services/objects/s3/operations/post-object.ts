@@ -22,6 +22,7 @@ export const formOperations: readonly Operation[] = [
     name: 'PostObject',
     method: 'POST',
     target: 'bucket',
+    right: 'form',
     handle: call =>
       withForm(call.payload(), call.headers.get('content-type') ?? '', form => post(call, form)),
   },
