@@ -12,6 +12,17 @@ export interface RpcFailure extends Error {
 export const CERTIFICATE_SUBJECT = 'certificate subject'
 /** The name under which `RpcHeaders` returns the address of the client. No client can send such a header. */
 export const CLIENT_HOST = 'client host'
+/** The name under which `RpcHeaders` returns the id of the connection. No client can send such a header. */
+export const CONNECTION_ID = 'connection id'
+
+const connectionIds = new WeakMap<object, string>()
+let connectionCount = 0
+
+/** Returns an id that no other connection ever has. Addresses and ports would not do: they are reused. */
+export function connectionIdOf(connection: object): string {
+  if (!connectionIds.has(connection)) connectionIds.set(connection, String(++connectionCount))
+  return connectionIds.get(connection)!
+}
 
 /** Returns what a client has sent along with a call, which gRPC calls metadata. Names are in lower case. */
 export type RpcHeaders = (name: string) => string | undefined

@@ -6,6 +6,9 @@
  * what a name has, and many networks together guess no faster than one. The addresses that a user has used
  * are counted by themselves: nothing that others do counts there.
  *
+ * Invariant: whether an attempt is admitted never depends on its password. Otherwise a refusal would be as
+ * good as the answer, and would cost the attacker nothing.
+ *
  * Whatever clients send, the memory is limited, and they cannot make the broker forget their failures: names
  * and networks share a fixed number of counts. Which ones share a count depends on a secret.
  */
@@ -25,7 +28,11 @@ interface Attempts {
   failures: number
   /** The time of the last failure. */
   failedMs: number
+  /** The clients that wait for room here, in the order of their arrival. */
+  queue?: Set<() => void>
 }
+
+type Limit = readonly [attempts: Attempts, waitingMax: number]
 
 /** Maximum number of attempts that wait at the same time. */
 const WAITING_MAX = {
@@ -57,7 +64,7 @@ export class LoginThrottle {
   readonly #clients: Counts
   /** The attempts of users from addresses that they have used, the latest last. */
   readonly #familiar = new Map<string, Attempts>()
-  #strangers = 0
+  readonly #strangers = newAttempts()
 
   constructor(now: () => number, random: Random) {
     this.#now = now
@@ -69,41 +76,63 @@ export class LoginThrottle {
 
   /** Lets a client try a password. Throws a `TooManyLoginsError` if it must try later. */
   begin(user: string, host: string): Guess {
-    const familiar = this.#familiar.get(familiarKey(user, host))
-    if (familiar) return this.#count([[familiar, WAITING_MAX.client]])
-    const network = networkOf(host)
-    if (this.#strangers >= WAITING_MAX.strangers) throw new TooManyLoginsError()
-    const guess = this.#count([
-      [this.#clients.of(`${network} ${user}`), WAITING_MAX.client],
-      [this.#networks.of(network), WAITING_MAX.network],
-      [this.#names.of(user), WAITING_MAX.name],
-    ])
-    this.#strangers++
-    const end = () => {
-      this.#strangers--
-      guess.end()
+    const familiar = this.#familiarLimits(user, host)
+    const own = familiar ?? [...this.#networkLimits(user, host), [this.#names.of(user), WAITING_MAX.name]]
+    const all: Limit[] = familiar ?? [...own, [this.#strangers, WAITING_MAX.strangers]]
+    if (all.some(isFull)) throw new TooManyLoginsError()
+    return {
+      failed: () => Math.max(...own.map(([attempts]) => this.#noteFailure(attempts))),
+      end: occupy(all),
     }
-    return { ...guess, end }
   }
 
-  /** Notes that a user has logged in from an address. */
+  /**
+   * Waits until a client may try a password, and returns the function that ends its attempt. This is for
+   * Kafka's clients, which take any refusal as final. Only their own network counts: after a change of a
+   * password, a fleet that retries the old one must not hold up the machines that have the new one.
+   */
+  whenAdmitted(user: string, host: string, signal: AbortSignal): Promise<() => void> {
+    const limits = this.#familiarLimits(user, host) ?? this.#networkLimits(user, host)
+    return new Promise((resolve, reject) => {
+      signal.throwIfAborted()
+      let full: Attempts | undefined
+      const leave = () => {
+        full?.queue?.delete(enter)
+        reject(signal.reason)
+      }
+      const enter = () => {
+        full = limits.find(isFull)?.[0]
+        if (full) {
+          full.queue ??= new Set()
+          full.queue.add(enter)
+          return
+        }
+        signal.removeEventListener('abort', leave)
+        resolve(occupy(limits))
+      }
+      signal.addEventListener('abort', leave)
+      enter()
+    })
+  }
+
+  /** Notes that a user has logged in from an address. Its failures remain: an attacker may share it. */
   succeeded(user: string, host: string): void {
     const key = familiarKey(user, host)
     const attempts = this.#familiar.get(key) ?? newAttempts()
-    attempts.failures = 0
     setNewest(this.#familiar, key, attempts, FAMILIAR_MAX)
   }
 
-  #count(counted: readonly (readonly [attempts: Attempts, waitingMax: number])[]): Guess {
-    if (counted.some(([{ waiting }, max]) => waiting >= max)) throw new TooManyLoginsError()
-    const all = counted.map(([attempts]) => attempts)
-    for (const attempts of all) attempts.waiting++
-    return {
-      failed: () => Math.max(...all.map(attempts => this.#noteFailure(attempts))),
-      end: () => {
-        for (const attempts of all) attempts.waiting--
-      },
-    }
+  #familiarLimits(user: string, host: string): Limit[] | undefined {
+    const attempts = this.#familiar.get(familiarKey(user, host))
+    return attempts && [[attempts, WAITING_MAX.client]]
+  }
+
+  #networkLimits(user: string, host: string): Limit[] {
+    const network = networkOf(host)
+    return [
+      [this.#clients.of(`${network} ${user}`), WAITING_MAX.client],
+      [this.#networks.of(network), WAITING_MAX.network],
+    ]
   }
 
   /** Returns how many failures there were lately, with this one. */
@@ -132,6 +161,26 @@ class Counts {
       this.#all.set(place, attempts)
     }
     return attempts
+  }
+}
+
+function isFull([{ waiting }, waitingMax]: Limit): boolean {
+  return waiting >= waitingMax
+}
+
+/** Takes a place under each limit. Returns the function that passes the places on. */
+function occupy(limits: readonly Limit[]): () => void {
+  for (const [attempts] of limits) attempts.waiting++
+  return () => {
+    for (const [attempts] of limits) attempts.waiting--
+    for (const limit of limits) {
+      const [{ queue }] = limit
+      for (const enter of queue ?? []) {
+        if (isFull(limit)) break
+        queue!.delete(enter)
+        enter()
+      }
+    }
   }
 }
 

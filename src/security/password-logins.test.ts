@@ -24,7 +24,7 @@ async function loginsWith(user: string, password: string) {
   const attempt = async (name: string, secret: string, host = HOST) => {
     const begin = clock.mono()
     let outcome: boolean | undefined
-    const trying = logins.isRight(name, secret, host).then(isRight => {
+    const trying = logins.isRight(name, secret, { host }).then(isRight => {
       outcome = isRight
     })
     while (outcome === undefined) {
@@ -52,9 +52,9 @@ test('wrong passwords take longer each time, whether the user exists or not, and
 test('nobody is kept out by strangers who try many passwords', async () => {
   const { clock, logins } = await loginsWith('alice', 'secret')
   const attempts = Array.from({ length: 20 }, (_, i) =>
-    logins.isRight('alice', `wrong ${i}`, '10.6.6.6').catch(error => error),
+    logins.isRight('alice', `wrong ${i}`, { host: '10.6.6.6' }).catch(error => error),
   )
-  expect(await logins.isRight('alice', 'secret', HOST)).toBe(true)
+  expect(await logins.isRight('alice', 'secret', { host: HOST })).toBe(true)
   let outcomes: unknown[] | undefined
   const all = Promise.all(attempts).then(done => {
     outcomes = done
@@ -66,7 +66,7 @@ test('nobody is kept out by strangers who try many passwords', async () => {
 
 test('many clients with the same right password can log in at the same moment', async () => {
   const { logins } = await loginsWith('alice', 'secret')
-  const attempts = Array.from({ length: 50 }, () => logins.isRight('alice', 'secret', HOST))
+  const attempts = Array.from({ length: 50 }, () => logins.isRight('alice', 'secret', { host: HOST }))
   expect(new Set(await Promise.all(attempts))).toEqual(new Set([true]))
 })
 
@@ -92,7 +92,29 @@ test.each([
 test('reads the name and the password from a header of HTTP', async () => {
   const { logins } = await loginsWith('alice', 'se:cret')
   const header = (text: string) => `Basic ${Buffer.from(text).toString('base64')}`
-  expect(await logins.userOf(header('alice:se:cret'), HOST)).toBe('alice')
+  expect(await logins.userOf(header('alice:se:cret'), { host: HOST })).toBe('alice')
   for (const wrong of [undefined, '', 'Basic', 'Bearer abc', header('alice'), header(':x')])
-    expect(await logins.userOf(wrong, HOST)).toBeUndefined()
+    expect(await logins.userOf(wrong, { host: HOST })).toBeUndefined()
+})
+
+test('a login does not shorten the delays of an attacker at the same address', async () => {
+  const { attempt } = await loginsWith('alice', 'secret')
+  for (const ms of [100, 200, 400]) {
+    await attempt('alice', 'secret')
+    expect(await attempt('alice', 'wrong')).toEqual({ isRight: false, ms })
+  }
+})
+
+test('a throttled client is refused even a cached password, unless its connection has proved it', async () => {
+  const { logins } = await loginsWith('alice', 'secret')
+  const send = (password: string, connectionId: string) =>
+    logins.isRight('alice', password, { host: HOST, connectionId })
+  await send('secret', 'old')
+  for (let i = 0; i < 3; i++) void send(`wrong ${i}`, 'new')
+  for (const password of ['wrong', 'wrong 0', 'secret'])
+    await expect(send(password, 'new')).rejects.toThrow(TooManyLoginsError)
+  expect(await send('secret', 'old')).toBe(true)
+  // Behind a proxy, the attacker shares the authenticated connection.
+  for (const password of ['wrong', 'secret'])
+    await expect(send(password, 'old')).rejects.toThrow(TooManyLoginsError)
 })

@@ -4,10 +4,15 @@
  * A right password is answered at once, and a wrong one after a delay, which doubles with each further one.
  * `login-throttle` counts them, so that a stranger keeps nobody out. Names without a user are treated alike,
  * so nobody learns which users there are.
+ *
+ * Invariant: the throttle admits a password before any cache is asked about it. The one exception is a
+ * connection that repeats the password which it has proved. Its first other password for that user ends the
+ * exception, because a proxy may carry an attacker's requests over the same connection.
  */
 import { type Clock, pause } from '../base/clock.ts'
 import { setNewest } from '../base/collections/bounded-map.ts'
 import type { Random } from '../base/random.ts'
+import { CLIENT_HOST, CONNECTION_ID, type RpcHeaders } from '../base/rpc.ts'
 import { type Credentials, isPasswordOf, type ScramCredential, ScramMechanism } from './credentials.ts'
 import { hmac } from './hashes.ts'
 import { type Guess, LoginThrottle } from './login-throttle.ts'
@@ -20,17 +25,31 @@ export interface PasswordLoginsOptions {
   readonly delayMs: () => number
 }
 
+/** Where a password comes from. */
+export interface LoginOrigin {
+  readonly host: string
+  readonly connectionId?: string | undefined
+}
+
+export function loginOriginOf(headers: RpcHeaders, host = headers(CLIENT_HOST) ?? ''): LoginOrigin {
+  return { host, connectionId: headers(CONNECTION_ID) }
+}
+
 /** Clients such as etcdctl wait for five seconds. After that, they could not tell what is wrong. */
 const DELAY_MS_MAX = 3_000
 /** Number of passwords that need not be hashed again. */
 const KNOWN_MAX = 1_000
+/** Number of authenticated connections that are remembered. The one that was idle longest is forgotten. */
+const PROVED_MAX = 30_000
 
 export class PasswordLogins {
   readonly #options: PasswordLoginsOptions
-  /** The credentials whose passwords are known to be right, by a hash of the name and the password. */
+  /** The credentials whose passwords are known to be right, by a hash of name, password and credential. */
   readonly #known = new Map<string, ScramCredential>()
   /** The checks that are under way, by the same hash. Clients with the same password share one. */
   readonly #checks = new Map<string, Promise<boolean>>()
+  /** The same hash of the password that a connection has proved, by its id and the user. */
+  readonly #proved = new Map<string, string>()
   readonly #throttle: LoginThrottle
 
   constructor(options: PasswordLoginsOptions) {
@@ -40,22 +59,22 @@ export class PasswordLogins {
 
   /**
    * Returns the user whose name and password are in a header `authorization` (RFC 7617). Returns undefined if
-   * the password is wrong, or if the header has none. `host` is the client's address.
+   * the password is wrong, or if the header has none.
    */
-  async userOf(authorization: string | undefined, host: string): Promise<string | undefined> {
+  async userOf(authorization: string | undefined, origin: LoginOrigin): Promise<string | undefined> {
     const login = readBasic(authorization)
-    return login && (await this.isRight(login.user, login.password, host)) ? login.user : undefined
+    return login && (await this.isRight(login.user, login.password, origin)) ? login.user : undefined
   }
 
   /**
-   * Returns whether a user has a password. `host` is the address of the client that has sent it. Throws a
+   * Returns whether a user has a password. Throws a
    * `TooManyLoginsError` if it does not even look. A `configured` credential for SHA-256 takes the place of
    * the one that the cluster stores.
    */
   async isRight(
     user: string,
     password: string,
-    host: string,
+    { host, connectionId }: LoginOrigin,
     configured?: ScramCredential,
   ): Promise<boolean> {
     const { credentials } = this.#options
@@ -63,20 +82,27 @@ export class PasswordLogins {
       configured ? ([ScramMechanism.SHA_256, configured] as const) : findCredential(credentials, user)
     const [mechanism = ScramMechanism.SHA_256, credential] = find() ?? []
     const compared = credential ?? credentials.decoyFor(user, mechanism)
-    const fingerprint = hmac('sha256', compared.salt, JSON.stringify([user, password])).toString('base64')
-    if (!credential || this.#known.get(fingerprint) !== credential) {
-      let check = this.#checks.get(fingerprint)
-      if (!check) {
-        const guess = this.#throttle.begin(user, host)
-        check = this.#check(password, compared, mechanism, guess)
+    const fingerprint = hmac('sha256', compared.storedKey, JSON.stringify([user, password])).toString(
+      'base64',
+    )
+    const connection = `${connectionId} ${user}`
+    if (this.#proved.get(connection) !== fingerprint) {
+      this.#proved.delete(connection)
+      const guess = this.#throttle.begin(user, host)
+      let check = this.#known.get(fingerprint) === compared || this.#checks.get(fingerprint)
+      if (check) guess.end()
+      else {
+        check = this.#check(password, compared, mechanism, guess).finally(() =>
+          this.#checks.delete(fingerprint),
+        )
         this.#checks.set(fingerprint, check)
       }
-      const isRight = await check.finally(() => this.#checks.delete(fingerprint))
       // The user may have been deleted, or may have got another password, while this one was checked.
-      if (!isRight || find()?.[1] !== compared) return false
+      if (!(await check) || find()?.[1] !== compared) return false
       setNewest(this.#known, fingerprint, compared, KNOWN_MAX)
+      this.#throttle.succeeded(user, host)
     }
-    this.#throttle.succeeded(user, host)
+    if (connectionId !== undefined) setNewest(this.#proved, connection, fingerprint, PROVED_MAX)
     return true
   }
 

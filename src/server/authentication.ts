@@ -15,7 +15,7 @@ import { isLoopback, type ListenerConfig } from '../broker/settings/listeners.ts
 import { CLUSTER_NAME, Operation, ResourceType } from '../security/acl.ts'
 import type { ScramCredential } from '../security/credentials.ts'
 import { TooManyLoginsError } from '../security/login-throttle.ts'
-import { readBasic } from '../security/password-logins.ts'
+import { loginOriginOf, readBasic } from '../security/password-logins.ts'
 import { PrincipalRules } from '../security/principal-rules.ts'
 import { json } from '../services/router.ts'
 import type { Caller } from '../services/service.ts'
@@ -47,10 +47,11 @@ export async function requirePassword(
     password,
     configured,
   }: { user: string; password: string; configured?: ScramCredential | undefined },
-  host: string,
+  { header, clientHost: host }: Credentials,
   { logger, passwords }: Pick<BrokerContext, 'logger' | 'passwords'>,
 ): Promise<void> {
-  const isRight = await passwords.isRight(user, password, host, configured).catch(error => {
+  const origin = loginOriginOf(header, host)
+  const isRight = await passwords.isRight(user, password, origin, configured).catch(error => {
     if (!(error instanceof TooManyLoginsError)) throw error
     throw new HttpError(json(429, { error: 'too many wrong passwords: try again later' }))
   })
@@ -98,7 +99,7 @@ export async function authenticateAsListener(
   if (withPasswords.length > 0 && (token === undefined || withTokens.length === 0)) {
     const login = requireBasic(request)
     const configured = await jaas.find(login.user, withPasswords)
-    await requirePassword({ ...login, configured }, host, context)
+    await requirePassword({ ...login, configured }, request, context)
     return { user: login.user, host, proof: configured ? 'jaas' : 'password' }
   }
   if (withTokens.length === 0) {
@@ -196,7 +197,7 @@ export async function authorizeMetrics(
   const { authorizer, config } = context
   if (!authorizer || config.value('loggerhead.http.metrics.public')) return
   const login = requireBasic(request)
-  await requirePassword(login, request.clientHost, context)
+  await requirePassword(login, request, context)
   const client = { user: login.user, host: request.clientHost }
   const right = [Operation.DESCRIBE, ResourceType.CLUSTER, CLUSTER_NAME] as const
   if (authorizer.allows(client, ...right)) return

@@ -79,11 +79,11 @@ export function sessionsOf(service: string, broker: Authenticator & { context: B
       return { takesPasswords: withPasswords.length > 0, takesTokens: withTokens.length > 0 }
     },
 
-    async open({ user, password }, clientHost) {
+    async open({ user, password }, request) {
       // If the password changes during its check, the old credential signs, and the token is worthless.
-      const account = await accountOf(user, clientHost)
+      const account = await accountOf(user, request.clientHost)
       if (!account) throw new HttpError(json(403, { error: 'no listener takes a password from this client' }))
-      await requirePassword({ user, password, configured: account.configured }, clientHost, context)
+      await requirePassword({ user, password, configured: account.configured }, request, context)
       if (!account.signer) throw new HttpError(json(401, { error: 'the user is new: log in again' }))
       return signLogin(user, account.signer)
     },

@@ -292,7 +292,10 @@ export interface Sessions {
   /** Returns whether the listeners take passwords and OAuth tokens from a client. */
   methodsFor(clientHost: string): { takesPasswords: boolean; takesTokens: boolean }
   /** Returns a bearer token that ends with the password. Throws like `ServiceHost.authenticate`. */
-  open(login: { user: string; password: string }, clientHost: string): Promise<string>
+  open(
+    login: { user: string; password: string },
+    request: Pick<HttpRequest, 'header' | 'clientHost'>,
+  ): Promise<string>
   /** Like `ServiceHost.authenticate`, but also accepts such a token until it is `lifetimeMs` old. */
   authenticate(request: Pick<HttpRequest, 'header' | 'clientHost'>, lifetimeMs: number): Promise<Caller>
   /**

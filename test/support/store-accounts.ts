@@ -8,7 +8,7 @@ import type { Accounts } from '../../src/kv/access/accounts.ts'
 import { LoginTokens } from '../../src/kv/access/login-tokens.ts'
 import { decodeMessage, encodeMessage } from '../../src/protocol/protobuf/protobuf-message.ts'
 import { credentialFrom, ScramMechanism, saltPassword } from '../../src/security/credentials.ts'
-import { PasswordLogins } from '../../src/security/password-logins.ts'
+import { type LoginOrigin, PasswordLogins } from '../../src/security/password-logins.ts'
 
 export class MemoryAccounts implements Accounts {
   readonly metadata = new Metadata()
@@ -54,12 +54,12 @@ export class MemoryAccounts implements Accounts {
     return this.metadata.credentials.credentialsOf(user) !== undefined
   }
 
-  hasPassword(user: string, password: string, host: string): Promise<boolean> {
-    return this.passwords.isRight(user, password, host)
+  hasPassword(user: string, password: string, origin: LoginOrigin): Promise<boolean> {
+    return this.passwords.isRight(user, password, origin)
   }
 
-  userOf(authorization: string, host: string): Promise<string | undefined> {
-    return this.passwords.userOf(authorization, host)
+  userOf(authorization: string, origin: LoginOrigin): Promise<string | undefined> {
+    return this.passwords.userOf(authorization, origin)
   }
 
   async credentialsOf(password: string) {

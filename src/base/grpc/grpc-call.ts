@@ -13,6 +13,8 @@ import { Queue } from '../queue.ts'
 import {
   CERTIFICATE_SUBJECT,
   CLIENT_HOST,
+  CONNECTION_ID,
+  connectionIdOf,
   type RpcCaller,
   type RpcFailure,
   type RpcMessage,
@@ -171,6 +173,7 @@ export class GrpcCall implements StreamEvents, RpcCaller {
 
   #header(name: string): string | undefined {
     const { headers, client } = this.#options
+    if (name === CONNECTION_ID) return connectionIdOf(client)
     if (name === CERTIFICATE_SUBJECT) return client.certificateSubject
     return name === CLIENT_HOST ? client.remote.host : headers.get(name)
   }

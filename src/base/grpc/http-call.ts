@@ -18,7 +18,7 @@ import {
   streamBody,
 } from '../http/http-exchange.ts'
 import type { Connection } from '../network.ts'
-import { CERTIFICATE_SUBJECT, CLIENT_HOST } from '../rpc.ts'
+import { CERTIFICATE_SUBJECT, CLIENT_HOST, CONNECTION_ID, connectionIdOf } from '../rpc.ts'
 import { GrowingBuffer } from './grpc-messages.ts'
 import type { Headers } from './header-decoder.ts'
 import { Http2Error } from './http2-frames.ts'
@@ -133,6 +133,7 @@ export class HttpCall implements StreamEvents, BodySource {
 
   #header(name: string): string | undefined {
     if (name === CLIENT_HOST) return this.#client.remote.host
+    if (name === CONNECTION_ID) return connectionIdOf(this.#client)
     if (name === CERTIFICATE_SUBJECT) return this.#client.certificateSubject
     return (name === 'host' ? this.#headers.get(':authority') : undefined) ?? this.#headers.get(name)
   }

@@ -66,8 +66,8 @@ test('the log has the address from which a login has failed', async () => {
   const login = `Basic ${Buffer.from('alice:guess').toString('base64')}`
   let outcomes: unknown[] | undefined
   const asking = Promise.all([
-    accounts.userOf(login, '10.0.0.1'),
-    accounts.hasPassword('bob', 'guess', '10.0.0.2'),
+    accounts.userOf(login, { host: '10.0.0.1' }),
+    accounts.hasPassword('bob', 'guess', { host: '10.0.0.2' }),
   ]).then(all => {
     outcomes = all
   })

@@ -24,7 +24,7 @@ import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import { decodeMessage, encodeMessage, string } from '../../protocol/protobuf/protobuf-message.ts'
 import { credentialFrom, ScramMechanism, saltPassword } from '../../security/credentials.ts'
 import { TooManyLoginsError } from '../../security/login-throttle.ts'
-import type { PasswordLogins } from '../../security/password-logins.ts'
+import type { LoginOrigin, PasswordLogins } from '../../security/password-logins.ts'
 import type { StoreAccess } from '../../security/store-access.ts'
 import { superUsersOf } from '../access-rules.ts'
 import type { Config } from '../settings/load.ts'
@@ -103,18 +103,19 @@ export class StoreAccounts implements Accounts {
     return this.#options.cluster.metadata.credentials.credentialsOf(user) !== undefined
   }
 
-  async hasPassword(user: string, password: string, host: string): Promise<boolean> {
-    const isRight = await limited(() => this.#options.passwords.isRight(user, password, host))
+  async hasPassword(user: string, password: string, origin: LoginOrigin): Promise<boolean> {
+    const isRight = await limited(() => this.#options.passwords.isRight(user, password, origin))
     if (isRight) {
+      const { host } = origin
       const fields = { event: 'login', user, client: host, service: 'kv' }
       this.#options.logger.limited(`kv-login ${user} ${host}`, fields, 'a client has logged in', 'info')
-    } else this.#noteFailure(host)
+    } else this.#noteFailure(origin.host)
     return isRight
   }
 
-  async userOf(authorization: string, host: string): Promise<string | undefined> {
-    const user = await limited(() => this.#options.passwords.userOf(authorization, host))
-    if (user === undefined) this.#noteFailure(host)
+  async userOf(authorization: string, origin: LoginOrigin): Promise<string | undefined> {
+    const user = await limited(() => this.#options.passwords.userOf(authorization, origin))
+    if (user === undefined) this.#noteFailure(origin.host)
     return user
   }
 

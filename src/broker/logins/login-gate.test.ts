@@ -1,11 +1,13 @@
 import { beforeEach, describe, expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
+import { SeededRandom } from '../../base/random.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ApiVersions } from '../../protocol/messages/api-versions.ts'
 import { Fetch } from '../../protocol/messages/fetch.ts'
 import { Metadata } from '../../protocol/messages/metadata.ts'
 import { SaslAuthenticate } from '../../protocol/messages/sasl-authenticate.ts'
 import { SaslHandshake } from '../../protocol/messages/sasl-handshake.ts'
+import { LoginThrottle } from '../../security/login-throttle.ts'
 import { Plain } from '../../security/sasl/plain.ts'
 import type { Held, Session } from '../context.ts'
 import type { Handler } from '../requests/handler.ts'
@@ -20,12 +22,14 @@ let clock: ManualClock
 /** The calls to the connection, and the outcomes that were counted. */
 let events: string[]
 let sessionMs: number
+let throttle: LoginThrottle
 let deleted: Set<string>
 /** Ends the wait of a Fetch request. */
 let fetched: PromiseWithResolvers<Buffer[]>
 beforeEach(() => {
   fetched = Promise.withResolvers()
   clock = new ManualClock()
+  throttle = new LoginThrottle(() => clock.mono(), new SeededRandom(1))
   events = []
   sessionMs = 0
   deleted = new Set()
@@ -51,6 +55,7 @@ function open() {
       ['OTHER', new Plain(check)],
     ]),
     clock,
+    throttle,
     loginMs: LOGIN_MS,
     sessionMs: () => sessionMs,
     outcomes: {
@@ -204,4 +209,39 @@ test('a user who is deleted while a request waits gets no answer to it', async (
   deleted.add('alice')
   fetched.resolve(SERVED)
   await expect(answer).rejects.toThrow('the user was deleted')
+})
+
+describe('while wrong passwords from its address are delayed', () => {
+  async function attempt(user: string, password: string, { gate } = open()) {
+    const state = { gate, errorCode: undefined as number | undefined }
+    await gate.handshake('PLAIN', 1)
+    gate.authenticate(Buffer.from(`\0${user}\0${password}`)).then(
+      ({ errorCode }) => Object.assign(state, { errorCode }),
+      () => {},
+    )
+    await clock.settle()
+    return state
+  }
+  async function guessAndLeave() {
+    for (let i = 0; i < 10; i++) (await attempt('alice', `wrong ${i}`)).gate.closed()
+  }
+
+  test('a client cannot tell a right password from a wrong one, though the guessers have left', async () => {
+    await guessAndLeave()
+    events = []
+    const both = [await attempt('alice', 'wrong'), await attempt('alice', 'right')]
+    await clock.advance(DELAY_MS - 1)
+    expect([events, ...both.map(({ errorCode }) => errorCode)]).toEqual([[], undefined, undefined])
+    await clock.advance(2)
+    expect(both.map(({ errorCode }) => errorCode)).toEqual([ErrorCode.SASL_AUTHENTICATION_FAILED, 0])
+  })
+
+  test('a connection renews its session at once, and other users log in', async () => {
+    sessionMs = 60_000
+    const connection = open()
+    await attempt('alice', 'right', connection)
+    await guessAndLeave()
+    expect((await attempt('alice', 'right', connection)).errorCode).toBe(0)
+    for (let i = 0; i < 10; i++) expect((await attempt('bob', 'right')).errorCode).toBe(0)
+  })
 })

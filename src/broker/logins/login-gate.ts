@@ -17,10 +17,12 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { ApiVersions } from '../../protocol/messages/api-versions.ts'
 import { SaslAuthenticate } from '../../protocol/messages/sasl-authenticate.ts'
 import { SaslHandshake } from '../../protocol/messages/sasl-handshake.ts'
+import type { LoginThrottle } from '../../security/login-throttle.ts'
 import {
   type Login,
   LoginError,
   type LoginExchange,
+  type LoginStep,
   type SaslMechanism,
 } from '../../security/sasl/mechanism.ts'
 import type { HandshakeResponse, Held, LoginDialog, LoginResponse, Session } from '../context.ts'
@@ -50,6 +52,7 @@ export interface GateOptions {
   /** Returns the longest time that a session may last after a login with the mechanism. 0 means any time. */
   readonly sessionMs: (mechanism: string) => number
   readonly outcomes: LoginOutcomes
+  readonly throttle: LoginThrottle
 }
 
 /** Counts and logs the logins of all connections. */
@@ -102,6 +105,8 @@ export class LoginGate implements LoginDialog, RequestDispatcher {
   /** Whether the client sends the messages of the login without Kafka's header. */
   #isRaw = false
   #session: ActiveSession | undefined
+  /** Frees the place that the current attempt has in the throttle. */
+  #endAttempt: (() => void) | undefined
   readonly #closing = new AbortController()
 
   constructor(options: GateOptions) {
@@ -206,7 +211,7 @@ export class LoginGate implements LoginDialog, RequestDispatcher {
     }
     const begun = this.#options.clock.mono()
     try {
-      const { response, login } = await this.#exchange.take(message)
+      const { response, login } = await this.#take(message)
       const sessionLifetimeMs = login ? this.#admit(login) : 0
       return { errorCode: ErrorCode.NONE, errorMessage: '', authBytes: response, sessionLifetimeMs }
     } catch (error) {
@@ -219,7 +224,7 @@ export class LoginGate implements LoginDialog, RequestDispatcher {
   async #takeRaw(message: Buffer): Promise<EncodedResponse> {
     const begun = this.#options.clock.mono()
     try {
-      const { response, login } = await this.#exchange!.take(message)
+      const { response, login } = await this.#take(message)
       if (login) this.#admit(login)
       const size = Buffer.alloc(SIZE_BYTES)
       size.writeInt32BE(response.length)
@@ -230,9 +235,33 @@ export class LoginGate implements LoginDialog, RequestDispatcher {
     }
   }
 
+  /**
+   * Takes a message of the login. The verdict on a password waits for the throttle, whether it is right or
+   * wrong, and a failure keeps its place there for the whole delay. Otherwise a client could take a moment of
+   * silence for a failure, and try the next password on a new connection.
+   */
+  #take(message: Buffer): Promise<LoginStep> {
+    const exchange = this.#exchange!
+    return exchange.take(message).finally(async () => {
+      const user = exchange.triedUser
+      const isRenewal = user === this.#session?.login.user && !this.isByToken
+      if (user === undefined || isRenewal) return
+      this.#endAttempt = await this.#options.throttle.whenAdmitted(user, this.#host, this.#closing.signal)
+    })
+  }
+
+  get #host(): string {
+    return this.#connection!.clientHost.slice(1)
+  }
+
+  #leaveThrottle(): void {
+    this.#endAttempt?.()
+    this.#endAttempt = undefined
+  }
+
   /** Lets the client in. Returns the time in milliseconds until it must log in again, or 0 if it need not. */
   #admit(login: Login): number {
-    const { clock, sessionMs, outcomes } = this.#options
+    const { clock, sessionMs, outcomes, throttle } = this.#options
     const connection = this.#connection!
     const mechanism = this.#mechanism
     if (this.#session && this.#session.login.user !== login.user)
@@ -240,6 +269,8 @@ export class LoginGate implements LoginDialog, RequestDispatcher {
     const limits = [sessionMs(mechanism) || Infinity, (login.expiresAt ?? Infinity) - clock.wall()]
     const lifetimeMs = Math.floor(Math.min(...limits))
     if (lifetimeMs <= 0) throw new LoginError('The login has expired')
+    if (this.#endAttempt) throttle.succeeded(login.user, this.#host)
+    this.#leaveThrottle()
     if (!this.#session) connection.admit(login.user)
     this.#endWait()
     this.#session = { login, mechanism, endsAt: clock.mono() + lifetimeMs }
@@ -254,10 +285,14 @@ export class LoginGate implements LoginDialog, RequestDispatcher {
    * does not depend on how long the check has taken, so it tells nothing about the user.
    */
   async #fail(error: unknown, begun = this.#options.clock.mono()): Promise<LoginError> {
-    if (!(error instanceof LoginError)) throw error
+    if (!(error instanceof LoginError)) {
+      this.#leaveThrottle()
+      throw error
+    }
     const { clock, outcomes } = this.#options
     const connection = this.#connection!
     const delayMs = outcomes.failed(connection.clientHost, this.#mechanism, error.message)
+    if (this.#endAttempt) clock.after(delayMs, () => this.#leaveThrottle(), 'failed-login')
     connection.end()
     // The client might not close its side of the connection.
     clock.after(delayMs + LINGER_MS, () => connection.destroy(), 'failed-login')

@@ -2,10 +2,11 @@
  * Creates the gates of new connections to listeners with SASL, and counts the logins.
  *
  * Who guesses passwords is slowed down: each failure from the same address doubles the time until a client
- * learns of the next one. Clients with the right password never wait.
+ * learns of the next one. A right password waits only behind wrong ones from its own network.
  */
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
+import { LoginThrottle } from '../../security/login-throttle.ts'
 import type { SaslMechanism } from '../../security/sasl/mechanism.ts'
 import type { OAuthBearer } from '../../security/sasl/oauth-bearer.ts'
 import { FailureDelays } from './failure-delays.ts'
@@ -22,6 +23,7 @@ export class Logins implements LoginOutcomes {
   readonly #options: LoginsOptions
   readonly #byListener: ReadonlyMap<string, ReadonlyMap<string, SaslMechanism>>
   readonly #delays: FailureDelays
+  #throttle: LoginThrottle | undefined
   /** The number of connections that have not logged in yet, by address. */
   readonly #waiting = new Map<string, number>()
   readonly counters = { succeeded: 0, failed: 0, expired: 0 }
@@ -38,7 +40,8 @@ export class Logins implements LoginOutcomes {
   gateFor(listener: string): LoginGate | undefined {
     const mechanisms = this.#byListener.get(listener)
     if (!mechanisms) return undefined
-    const { config, clock, dispatcher } = this.#options
+    const { config, clock, dispatcher, random } = this.#options
+    this.#throttle ??= new LoginThrottle(() => clock.mono(), random.fork('logins'))
     return new LoginGate({
       dispatcher,
       mechanisms,
@@ -46,6 +49,7 @@ export class Logins implements LoginOutcomes {
       loginMs: config.value('loggerhead.login.ms'),
       sessionMs: mechanism => Math.max(0, config.valueFor(listener, 'connections.max.reauth.ms', mechanism)),
       outcomes: this,
+      throttle: this.#throttle,
     })
   }
 

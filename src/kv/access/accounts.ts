@@ -1,4 +1,6 @@
 /** The interface to the users of the cluster, as the store needs them. `broker/kv` implements it. */
+
+import type { LoginOrigin } from '../../security/password-logins.ts'
 import type { StoreAccess } from '../../security/store-access.ts'
 import type { NewAccessCommand, StoredCredential } from './access-command.ts'
 import type { LoginTokens } from './login-tokens.ts'
@@ -25,9 +27,9 @@ export interface Accounts {
   /** Returns whether there is a user with a password. */
   canLogIn(user: string): boolean
   /** Returns whether a user has the password that a client at an address has sent. */
-  hasPassword(user: string, password: string, host: string): Promise<boolean>
+  hasPassword(user: string, password: string, origin: LoginOrigin): Promise<boolean>
   /** Returns the user whose name and password are in a header `authorization`, if they are right. */
-  userOf(authorization: string, host: string): Promise<string | undefined>
+  userOf(authorization: string, origin: LoginOrigin): Promise<string | undefined>
   /** Returns what is stored of a password. */
   credentialsOf(password: string): Promise<readonly StoredCredential[]>
   /** Changes users and roles. Resolves when the change has taken effect on all brokers. */

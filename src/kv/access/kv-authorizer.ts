@@ -3,7 +3,8 @@
  *
  * As long as nobody needs to log in, `isOpen` is all that a request costs.
  */
-import { CERTIFICATE_SUBJECT, CLIENT_HOST, type RpcHeaders } from '../../base/rpc.ts'
+import { CERTIFICATE_SUBJECT, type RpcHeaders } from '../../base/rpc.ts'
+import { loginOriginOf } from '../../security/password-logins.ts'
 import { KvError } from '../errors.ts'
 import type { Span } from '../mvcc/keys.ts'
 import { ALL_KEYS } from '../mvcc/spans.ts'
@@ -89,7 +90,7 @@ export class KvAuthorizer {
     }
     const isPassword = /^basic /i.test(login)
     const user = isPassword
-      ? await this.accounts.userOf(login, headers(CLIENT_HOST) ?? '')
+      ? await this.accounts.userOf(login, loginOriginOf(headers))
       : this.accounts.tokens.userOf(login.replace(/^bearer /i, ''))
     if (user === undefined) throw new KvError(isPassword ? 'LOGIN_FAILED' : 'INVALID_TOKEN')
     return user

@@ -19,6 +19,8 @@ export interface LoginStep {
 
 /** One attempt to log in, which can take several messages. */
 export interface LoginExchange {
+  /** The user whose password the last message has tried, rightly or not. A token is too long to guess. */
+  readonly triedUser?: string | undefined
   /** Takes in a message of the client. Throws a `LoginError` if the login has failed. */
   take(message: Buffer): Promise<LoginStep>
 }

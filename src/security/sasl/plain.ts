@@ -26,7 +26,11 @@ export class Plain implements SaslMechanism {
   }
 
   begin(signal: AbortSignal): LoginExchange {
+    let triedUser: string | undefined
     return {
+      get triedUser() {
+        return triedUser
+      },
       take: async message => {
         const parts = message.length <= MESSAGE_BYTES_MAX ? message.toString('utf8').split('\0') : []
         if (parts.length !== 3)
@@ -35,6 +39,7 @@ export class Plain implements SaslMechanism {
         if (user === '') throw new LoginError('Authentication failed: username not specified')
         if (password === '') throw new LoginError('Authentication failed: password not specified')
         if (authorization !== '' && authorization !== user) throw new LoginError(OTHER_USER)
+        triedUser = user
         const login = await this.#check(user, password, signal)
         if (!login) throw new LoginError('Authentication failed: Invalid username or password')
         return { response: Buffer.alloc(0), login }

@@ -88,6 +88,7 @@ interface Challenge {
 class ScramExchange implements LoginExchange {
   readonly #options: ScramOptions
   #challenge: Challenge | undefined
+  triedUser: string | undefined
 
   constructor(options: ScramOptions) {
     this.#options = options
@@ -126,6 +127,7 @@ class ScramExchange implements LoginExchange {
     const proof = Buffer.from(message.slice(end + ',p='.length), 'base64')
     const proved = `${first.bare},${text},${unproved}`
     const hashName = hashNameOf(this.#options.number)
+    if (!first.isToken) this.triedUser = first.user
     const isRight = isProofOf(credential, hashName, proved, proof)
     const login = isRight ? account?.logIn() : undefined
     if (!login) return undefined

@@ -27,8 +27,9 @@ export const sessionRoutes = {
     right: 'public',
     isSafe: true,
     bodyBytesMax: 4 << 10,
-    async serve(login, { host, request: { clientHost } }) {
-      const token = await host.sessions.open(login, clientHost)
+    async serve(login, { host, request }) {
+      const { clientHost } = request
+      const token = await host.sessions.open(login, request)
       const fields = { event: 'login', service: 'console', user: login.user, client: clientHost }
       host.logger.limited(
         `console-login ${clientHost} ${login.user}`,

@@ -27,7 +27,13 @@ import {
   streamBody,
 } from '../../http/http-exchange.ts'
 import { MemoryAccount, MemoryPool } from '../../memory-pool.ts'
-import { CERTIFICATE_SUBJECT, CLIENT_HOST, STREAMING_BYTES } from '../../rpc.ts'
+import {
+  CERTIFICATE_SUBJECT,
+  CLIENT_HOST,
+  CONNECTION_ID,
+  connectionIdOf,
+  STREAMING_BYTES,
+} from '../../rpc.ts'
 import { STALL_CHECK_MS, StallWatch } from '../../stall-watch.ts'
 import { TurnQueue } from '../../turn-queue.ts'
 import { NodeClock } from '../node-clock.ts'
@@ -169,6 +175,7 @@ export class Http1Server {
         url: request.url ?? '',
         clientHost,
         header: name => {
+          if (name === CONNECTION_ID) return connectionIdOf(request.socket)
           if (name === CERTIFICATE_SUBJECT) return certificateSubjectOf(request.socket)
           return name === CLIENT_HOST ? clientHost : request.headers[name]?.toString()
         },

@@ -9,6 +9,7 @@ import type { Version } from '../../../kv/mvcc/view.ts'
 import { grantLease } from '../../../kv/server/grant-lease.ts'
 import type { KvStore } from '../../../kv/server/kv-store.ts'
 import { completeMessage } from '../../../protocol/protobuf/protobuf-message.ts'
+import { loginOriginOf } from '../../../security/password-logins.ts'
 import { refusal } from '../../api/failure.ts'
 import { natural } from '../../api/input.ts'
 import { type Call, Download, route } from '../route.ts'
@@ -35,7 +36,7 @@ export const keyRoutes = {
     async serve({ user, password }, call) {
       const { accounts, isOpen } = (await StoreUser.of(call)).node.authorizer
       if (isOpen) throw refusal(409, 'AUTH_NOT_ENABLED', 'the key-value store demands no login')
-      const isRight = await accounts.hasPassword(user, password, call.principal.host)
+      const isRight = await accounts.hasPassword(user, password, loginOriginOf(call.request.header))
       const token = isRight ? accounts.tokens.issue(user) : undefined
       if (token === undefined) throw refusal(403, 'LOGIN_FAILED', 'the name or the password is wrong')
       return { token }

@@ -4,7 +4,7 @@
  * The users are those of the cluster, so they can also log in to Kafka. `guard` decides who may call these
  * procedures.
  */
-import { CLIENT_HOST, type RpcHeaders } from '../../../base/rpc.ts'
+import type { RpcHeaders } from '../../../base/rpc.ts'
 import type { NewAccessCommand } from '../../../kv/access/access-command.ts'
 import { PermissionKind, ROOT } from '../../../kv/access/key-rights.ts'
 import type { KvAuthorizer } from '../../../kv/access/kv-authorizer.ts'
@@ -19,6 +19,7 @@ import {
   repeated,
   string,
 } from '../../../protocol/protobuf/protobuf-message.ts'
+import { loginOriginOf } from '../../../security/password-logins.ts'
 import { type EtcdMethods, unary } from './method.ts'
 import { headerOf, type StoreNode } from './store-node.ts'
 
@@ -77,7 +78,7 @@ function loginMethods(node: StoreNode, authorizer: KvAuthorizer): EtcdMethods {
     }),
     Authenticate: unary(Login, { header, token: string(2) }, async ({ name, password }, headers) => {
       if (authorizer.isOpenForUsers) throw new KvError('AUTH_NOT_ENABLED')
-      const isRight = await accounts.hasPassword(name, password, headers(CLIENT_HOST) ?? '')
+      const isRight = await accounts.hasPassword(name, password, loginOriginOf(headers))
       const token = isRight ? accounts.tokens.issue(name) : undefined
       if (token === undefined) throw new KvError('LOGIN_FAILED')
       return { header: headerOf(node), token }
