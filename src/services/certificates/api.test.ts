@@ -47,7 +47,7 @@ test('reading needs the right to describe the cluster, and a change the right to
     expect((await as(having, line, { origin: 'https://elsewhere.example' })).status).toBe(403)
     expect(await as(having, line), line).toMatchObject({ status: 200 })
   }
-  expect((await as('operator', 'GET /certificates/rotate')).status).toBe(404)
+  expect((await as('operator', 'GET /certificates/rotate')).status).toBe(405)
 })
 
 test('a broker that is not the controller rotates through it, and says why if it cannot', async () => {
