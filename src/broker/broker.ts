@@ -13,6 +13,7 @@
  * their start: the broker stops accepting connections, answers the requests in progress, syncs all files, and
  * releases the locks.
  */
+
 import { BufferPool } from '../base/buffer-pool.ts'
 import { nextTurn, TurnBudget } from '../base/clock.ts'
 import type { Logger } from '../base/logger.ts'
@@ -59,14 +60,9 @@ import { AppendTraces } from './insight/append-traces.ts'
 import { Insight } from './insight/insight.ts'
 import type { InternalTopic } from './internal-topics/internal-topic.ts'
 import { InternalTopics } from './internal-topics/internal-topics.ts'
+import { protectedSettingsOf } from './internal-topics/protection.ts'
 import { StateMachines } from './internal-topics/state-machines.ts'
-import {
-  clusterTopicsOf,
-  findInternal,
-  type TopicTable,
-  topicTableOf,
-  withInternalSettings,
-} from './internal-topics/topic-table.ts'
+import { clusterTopicsOf, type TopicTable, topicTableOf } from './internal-topics/topic-table.ts'
 import { KeyCounter } from './key-counter.ts'
 import { KeyValueStore } from './kv/key-value-store.ts'
 import { clusterIdOf, isCordoned, openDirectories, openFolders } from './log-directories.ts'
@@ -351,8 +347,7 @@ async function openCluster(start: Start, { folders, directories, producers, time
     ...clusterTopicsOf(topicTable),
     chosenVoters: () => settings.value('loggerhead.metadata.voters'),
     isCordoned: ({ root }) => isCordoned(settings.value('cordoned.log.dirs'), root, disk),
-    settingsOf: (topic, overrides) =>
-      withInternalSettings(findInternal(topicTable, topic), topics.of(topic, overrides), config),
+    settingsOf: protectedSettingsOf(topicTable, topics, config),
     reportAssignment: (replica, directoryId) =>
       reportAssignment({ clock, askController: askAsBroker }, replica, directoryId),
   })

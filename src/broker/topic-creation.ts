@@ -1,8 +1,10 @@
 /** Creates topics for clients, and checks the settings that clients request for them. */
+
 import type { Cluster } from '../cluster/cluster.ts'
 import type { Charge, NewTopic } from '../cluster/controller/controller.ts'
 import { ConfigResource, type TopicImage } from '../cluster/metadata/metadata.ts'
 import { ErrorCode, errorName, KafkaError } from '../protocol/errors.ts'
+import { SCHEMAS_TOPIC } from '../protocol/internal/topic-names.ts'
 import { CreateTopics } from '../protocol/messages/create-topics.ts'
 import type { AnyApi, DecodedResponseOf } from '../protocol/schema.ts'
 import type { SettingsReader } from './settings/broker-settings.ts'
@@ -10,7 +12,7 @@ import type { IgnoredSettings } from './settings/in-force.ts'
 import { requireEnforceable } from './settings/schema-settings.ts'
 import { isSourceSetting } from './settings/tiering/source-settings.ts'
 import { requireTierRules } from './settings/tiering/topic-rules.ts'
-import { parseTopicSettings, type TopicOverrides } from './settings/topic-settings.ts'
+import { parseTopicSettings, requireCompaction, type TopicOverrides } from './settings/topic-settings.ts'
 
 /** Sends a request of this broker to the controller, and returns the response. */
 export type AskController = (
@@ -56,7 +58,9 @@ export class TopicCreation {
     validateOnly: boolean,
     charge?: Charge,
   ): Promise<(TopicImage | KafkaError)[]> {
-    const wanted = topics.map(topic => ({ ...topic, configs: () => this.#parseSettings(topic) }))
+    const wanted = topics
+      .map(withOwnDefaults)
+      .map(topic => ({ ...topic, configs: () => this.#parseSettings(topic) }))
     const created = await this.#cluster.admin.createTopics(wanted, validateOnly, charge)
     const { metadata } = this.#cluster
     for (const topic of validateOnly ? [] : created) {
@@ -94,9 +98,17 @@ export class TopicCreation {
     return topic!
   }
 
-  #parseSettings({ name, configs }: WantedTopic): TopicOverrides {
+  #parseSettings({ name, configs, partitions, assignments }: WantedTopic): TopicOverrides {
     const { metadata } = this.#cluster
     const wanted = parseTopicSettings(this.#settings, configs)
+    if (name === SCHEMAS_TOPIC) {
+      requireCompaction(name, wanted)
+      if (Math.max(partitions, [...assignments].length) > 1)
+        throw new KafkaError(
+          'INVALID_PARTITIONS',
+          `${name} must have one partition, which orders all schemas`,
+        )
+    }
     requireTierRules({ name, wanted }, this.#settings, metadata)
     return requireEnforceable(wanted, metadata)
   }
@@ -121,3 +133,11 @@ export class TopicCreation {
 }
 
 const TIMEOUT_MS = 5_000
+
+/** A client may create `_schemas` before the registry does, and the defaults of the broker do not suit it. */
+function withOwnDefaults(topic: WantedTopic): WantedTopic {
+  if (topic.name !== SCHEMAS_TOPIC) return topic
+  const usesDefault = topic.partitions === -1 && [...topic.assignments].length === 0
+  const configs = [{ name: 'cleanup.policy', value: 'compact' }, ...topic.configs]
+  return { ...topic, partitions: usesDefault ? 1 : topic.partitions, configs }
+}

@@ -1,6 +1,8 @@
 /** CreatePartitions: adds empty partitions to a topic. The number of partitions can never be reduced. */
+
 import type { Charge } from '../../cluster/controller/controller.ts'
 import { KafkaError } from '../../protocol/errors.ts'
+import { SCHEMAS_TOPIC } from '../../protocol/internal/topic-names.ts'
 import {
   CreatePartitions,
   type CreatePartitionsTopic,
@@ -43,7 +45,7 @@ async function extend(
   charge: Charge,
 ): Promise<CreatePartitionsTopicResult> {
   try {
-    if (context.broker.internalTopics.find(topic.name)?.create) {
+    if (topic.name === SCHEMAS_TOPIC || context.broker.internalTopics.find(topic.name)?.create) {
       throw new KafkaError('INVALID_PARTITIONS', `the partitions of ${topic.name} cannot change`)
     }
     const assignments = topic.assignments?.map(({ brokerIds }) => brokerIds) ?? null

@@ -37,7 +37,7 @@ export const createTopics = handler(CreateTopics, {
     const { topicCreation, internalTopics, throttle, limitHits } = context.broker
     // Only its description has the right shape for the topic of a service.
     const isReserved = ({ name }: CreatableTopic) =>
-      !context.session.isInternal && internalTopics.find(name)?.open !== undefined
+      !context.session.isInternal && internalTopics.find(name)?.clients === 'administrators'
     const single = request.topics.filter(topic => !repeated.has(topic.name))
     const wanted = single.filter(topic => !isReserved(topic))
     const charge = throttle.mutations(context, context.version >= STRICT_SINCE)

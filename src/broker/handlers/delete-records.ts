@@ -2,7 +2,6 @@
  * DeleteRecords: deletes the records before an offset. The offset −1 means the high watermark. The response
  * contains the new log start offset, and is sent when this offset is durable.
  */
-import { KafkaError } from '../../protocol/errors.ts'
 import { DeleteRecords, type DeleteRecordsPartition } from '../../protocol/messages/delete-records.ts'
 import type { RequestContext } from '../context.ts'
 import { handler } from '../requests/handler.ts'
@@ -26,12 +25,6 @@ async function deleteBefore(
 ) {
   try {
     const partition = broker.cluster.partitions.require(topic, partitionIndex)
-    if (broker.internalTopics.isInternal(topic)) {
-      throw new KafkaError(
-        'INVALID_TOPIC_EXCEPTION',
-        `records of the internal topic ${topic} cannot be deleted`,
-      )
-    }
     return { partitionIndex, lowWatermark: await partition.deleteRecordsBefore(offset), errorCode: 0 }
   } catch (error) {
     return { partitionIndex, lowWatermark: -1, errorCode: wireErrorOf(error, broker).errorCode }

@@ -242,10 +242,7 @@ function requireAcceptable(
   if (records === null || records.length === 0) {
     throw new KafkaError('INVALID_RECORD', 'a partition must be sent exactly one record batch')
   }
-  // Kafka exempts the client id `__admin_client`. But anybody can claim it, and forge offsets.
-  if (context.broker.internalTopics.find(partition.topic)) {
-    throw new KafkaError('INVALID_TOPIC_EXCEPTION', `only the broker may write to ${partition.topic}`)
-  }
+  partition.requireOpenToClients() // before a transaction takes in the partition
   requireCodecOf(context.version, records)
   const refusal = context.broker.refusesAppends(partition)
   if (refusal) throw new KafkaError('KAFKA_STORAGE_ERROR', refusal)

@@ -80,7 +80,7 @@ test('the topics of the brokers are created although clients have reached the li
   const { client } = await startLiveBroker({ config })
   await createTopic(client, 't')
   for (const name of ['_schemas', '__consumer_offsets'])
-    expect((await createTopic(client, name, { partitions: 2 })).errorCode).toBe(ErrorCode.NONE)
+    expect((await createTopic(client, name, { partitions: 1 })).errorCode).toBe(ErrorCode.NONE)
   expect((await createTopic(client, '__other')).errorCode).toBe(ErrorCode.POLICY_VIOLATION)
 })
 

@@ -51,7 +51,6 @@ export const shareStateTopic: InternalTopic = {
   placement: 'some brokers',
   clients: 'as in Kafka',
   hasOwnCounters: true,
-  keepsRecords: true,
   create: (config, hosts) => ({
     partitions: config.value('share.coordinator.state.topic.num.partitions'),
     replicationFactor: config.isGiven(SHARE_FACTOR)

@@ -42,7 +42,7 @@ export interface InternalTopic<Machine extends StateMachine = StateMachine> {
    *     as in Kafka      the access rules decide
    *     administrators   everything but describing needs the right to alter the cluster
    *
-   * Retention deletes nothing from the second kind, and it is compacted only if `create` says so. Settings of
+   * Retention deletes nothing from either kind, and it is compacted only if `create` says so. Settings of
    * the topic or the broker change neither.
    */
   readonly clients: 'as in Kafka' | 'administrators'
@@ -63,8 +63,6 @@ export interface InternalTopic<Machine extends StateMachine = StateMachine> {
   readonly featureLevel?: number
   /** Whether the owner lets its own counters jump after a loss of records. Otherwise the offsets jump. */
   readonly hasOwnCounters?: boolean
-  /** Whether only the owner deletes records, whatever the settings say about retention and compaction. */
-  readonly keepsRecords?: boolean
   /** Whether `readIndex` may use read leases. A new leader must then wait until the lease has ended. */
   readonly hasReadLeases?: boolean
   /** Size up to which the newest records stay in memory. */

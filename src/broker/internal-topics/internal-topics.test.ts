@@ -26,8 +26,8 @@ test('a client that asks for the topic of the store before anybody has used it c
 test('retention deletes no command of the store, although a client has created its topic with the defaults', () =>
   SimulatedCluster.play(
     async cluster => {
-      await cluster.createTopic('__kv', [[1, 2, 3]])
       const { context } = cluster.brokers.get(1)!
+      await context.topicCreation.createOnUse('__kv', { replicationFactor: 3 })
       await (await context.store.open()).put({ key: Buffer.from('a'), value: Buffer.from('1') })
       await cluster.pause(40_000)
       expect(context.cluster.partitions.require('__kv', 0).logStartOffset).toBe(0)
@@ -37,7 +37,9 @@ test('retention deletes no command of the store, although a client has created i
 
 test('without access rules, another machine neither reads, configures nor deletes the log of the store', () =>
   SimulatedCluster.play(async cluster => {
-    const { topicId } = await cluster.createTopic('__kv', [[1, 2, 3]])
+    const { topicId } = await cluster.brokers
+      .get(2)!
+      .context.topicCreation.createOnUse('__kv', { replicationFactor: 3 })
     const partitions = [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 1_000 }]
     const read = { maxWaitMs: 0, minBytes: 0, maxBytes: 1_000, topics: [{ topicId, partitions }] }
     const resources = [{ resourceType: ConfigResource.TOPIC, resourceName: '__kv', configs: [] }]

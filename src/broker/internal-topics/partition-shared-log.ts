@@ -11,7 +11,6 @@
  */
 import { pause, withinTime } from '../../base/clock.ts'
 import { PeerMethod } from '../../cluster/links/peer-methods.ts'
-import { ConfigResource } from '../../cluster/metadata/metadata.ts'
 import { readPart } from '../../cluster/partitions/committed-records.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import { errorCodeOf } from '../../protocol/error-code-of.ts'
@@ -21,7 +20,6 @@ import { buildBatch, iterateRecords } from '../../protocol/record.ts'
 import { batchBytesOf, isControl, NO_PRODUCER_ID, producerIdOf } from '../../protocol/record-batch.ts'
 import { readUnsigned, unsignedBytesOf } from '../../storage/int64.ts'
 import type { BrokerContext } from '../context.ts'
-import { logSettingsOf, partitionRulesOf } from '../settings/topic-settings.ts'
 import { offsetsTopic } from './broker-topics.ts'
 import type { LogPlace, SharedLog, SharedPart, SharedRecord, SharedTopic, TopicForm } from './shared-log.ts'
 
@@ -42,10 +40,7 @@ const NOT_DONE = new Set<number>([
 ])
 const MAYBE_DONE = new Set<number>([ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.REQUEST_TIMED_OUT])
 
-type Parts = Pick<
-  BrokerContext,
-  'clock' | 'cluster' | 'internalTopics' | 'random' | 'refusesAppends' | 'settings'
->
+type Parts = Pick<BrokerContext, 'clock' | 'cluster' | 'internalTopics' | 'random' | 'refusesAppends'>
 
 export class PartitionSharedLog implements SharedLog {
   readonly #topic: SharedTopic
@@ -66,14 +61,11 @@ export class PartitionSharedLog implements SharedLog {
   }
 
   get form(): TopicForm | undefined {
-    const { cluster, settings } = this.#parts
     const image = this.#image
     if (!image) return undefined
-    const partition = this.#partition
-    const overrides = cluster.metadata.configsOf(ConfigResource.TOPIC, image.name)
-    const { isDeleted } = partition?.log.settings ?? logSettingsOf(settings, overrides)
-    const { batchBytesMax } = partition?.rules ?? partitionRulesOf(settings, overrides)
-    return { partitions: image.partitions.length, isDeleted, batchBytesMax }
+    const batchBytesMax =
+      this.#partition?.rules.batchBytesMax ?? Number(this.#topic.configs['max.message.bytes'])
+    return { partitions: image.partitions.length, batchBytesMax }
   }
 
   get localEnd(): number {

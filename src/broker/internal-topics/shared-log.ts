@@ -1,6 +1,6 @@
 /**
  * The log of a service in an ordinary topic: its first partition. Unlike with an internal topic, other
- * programs may write there too, users may change or delete the topic, and a broker needs no replica to read
+ * programs may write there too, administrators may delete the topic, and a broker needs no replica to read
  * it. `partition-shared-log` implements it.
  *
  * Invariants:
@@ -48,8 +48,6 @@ export interface SharedPart {
 /** The present form of the topic. */
 export interface TopicForm {
   readonly partitions: number
-  /** Whether its `cleanup.policy` lets retention delete records. */
-  readonly isDeleted: boolean
   readonly batchBytesMax: number
 }
 

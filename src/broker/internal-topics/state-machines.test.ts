@@ -268,7 +268,7 @@ test('a replay refuses a log that has lost its beginning, and retention is off e
     const leader = cluster.leadersOf(TOPIC, 1)[0]!
     const { partitions, metadata } = cluster.brokers.get(leader)!.context.cluster
     expect(metadata.configsOf(ConfigResource.TOPIC, TOPIC).get('retention.ms')).toBe('-1')
-    await partitions.require(TOPIC, 0).deleteRecordsBefore(1)
+    await partitions.require(TOPIC, 0).deleteRecordsBefore(1, { ignoresPolicy: true })
     const { log } = await machineOf(cluster, leader)
     await expect(log.replay(() => {}).reach(2)).rejects.toThrow('has lost its records below offset 1')
   }))

@@ -3,7 +3,6 @@ import { assert } from '../../base/assert.ts'
 import type { ClusterOptions } from '../../cluster/cluster-options.ts'
 import { reservedNameOf } from '../../cluster/controller/level-change.ts'
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
-import type { TopicSettings } from '../../cluster/partitions/partitions.ts'
 import type { Config } from '../settings/load.ts'
 import { BROKER_TOPICS } from './broker-topics.ts'
 import type { InternalTopic } from './internal-topic.ts'
@@ -49,30 +48,4 @@ export function clusterTopicsOf(
 /** Returns the settings with which a topic is created. Those of a state machine keep its records. */
 export function configsOf(topic: InternalTopic, config: Config): Record<string, string | number> {
   return { ...(topic.clients === 'administrators' && KEEP_ALL), ...topic.create?.(config, 1, 1).configs }
-}
-
-/** Adds the settings that no topic of a user can have, if the topic is internal. */
-export function withInternalSettings(
-  topic: InternalTopic | undefined,
-  settings: TopicSettings,
-  config: Config,
-): TopicSettings {
-  if (!topic) return settings
-  const { clients, tailBytesMax, hasOwnCounters = false, hasReadLeases = false } = topic
-  const isCompacted = () => String(configsOf(topic, config)['cleanup.policy']).includes('compact')
-  return {
-    log: {
-      ...settings.log,
-      ...(tailBytesMax !== undefined && { tailBytesMax }),
-      ...(topic.isBlobLog && { isIndexed: true }),
-      ...(topic.keepsRecords && { isDeleted: false, isCompacted: false }),
-      ...(clients === 'administrators' && {
-        retentionMs: -1,
-        retentionBytes: -1,
-        isCompacted: isCompacted(),
-      }),
-    },
-    rules: { ...settings.rules, hasOwnCounters },
-    hasReadLeases,
-  }
 }

@@ -54,7 +54,7 @@ export class PartitionRegionLog implements RegionLog {
   }
 
   async trim(offset: number): Promise<void> {
-    await this.#log.partition.deleteRecordsBefore(offset)
+    await this.#log.partition.deleteRecordsBefore(offset, { ignoresPolicy: true })
   }
 
   async extendTo(offset: number): Promise<boolean> {

@@ -4,8 +4,10 @@
  *
  * So may the internal principal, with which a broker asks on its own behalf (`sender`).
  */
+
 import { canonicalIp, isLoopbackIp } from '../../base/ip-address.ts'
 import { KafkaError } from '../../protocol/errors.ts'
+import { SCHEMAS_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { CLUSTER_NAME, Operation, ResourceType } from '../../security/acl.ts'
 import type { Principal } from '../../security/authorizer.ts'
 import type { BrokerContext, RequestContext, Session } from '../context.ts'
@@ -45,8 +47,14 @@ export function operationsOn(asking: Asking, resourceType: number, name: string)
   if (session.isInternal) return ALL_OPERATIONS
   const operations = broker.authorizer?.operationsOn(clientOf(asking), resourceType, name) ?? ALL_OPERATIONS
   if (isBlobLog(broker, name)) return operationsOnBlobLog(asking, resourceType, name, operations)
-  if (resourceType !== ResourceType.TOPIC || !isGuarded(asking, name)) return operations
-  return (operations & HARMLESS) | guardedOperationsOf(asking, name)
+  if (resourceType !== ResourceType.TOPIC || !holdsBrokerState(asking, name)) return operations
+  if (isGuarded(asking, name)) return (operations & HARMLESS) | guardedOperationsOf(asking, name)
+  // A rule for all topics gives no right to the groups, transactions or schemas that would go with this one.
+  return mayAlterCluster(asking) ? operations : operations & ~(1 << Operation.DELETE)
+}
+
+function holdsBrokerState({ broker }: Pick<Asking, 'broker'>, topic: string): boolean {
+  return topic === SCHEMAS_TOPIC || broker.internalTopics.find(topic) !== undefined
 }
 
 /** Returns whether a name is that of a blob log's topic. Below its feature level, a user may own the name. */
@@ -92,7 +100,9 @@ export function isForAdministrators(
   resourceType: number,
   name: string,
 ): boolean {
-  return resourceType === ResourceType.TOPIC && (HARMLESS & (1 << operation)) === 0 && isGuarded(asking, name)
+  if (resourceType !== ResourceType.TOPIC) return false
+  if (operation === Operation.DELETE) return holdsBrokerState(asking, name)
+  return (HARMLESS & (1 << operation)) === 0 && isGuarded(asking, name)
 }
 
 function isGuarded({ broker }: Pick<Asking, 'broker'>, topic: string): boolean {

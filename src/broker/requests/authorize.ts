@@ -52,7 +52,7 @@ export function authorize(
   for (const entry of entries) {
     const resource = resourceOf(right, entry, context)
     if (resource && !mayUse(resource, operation, context)) refused.set(entry, errors[resource.type]!)
-    else if (operation === Operation.CREATE && !mayUseSource(entry as CreatableTopic, context))
+    else if (operation === Operation.CREATE && !mayChooseShape(entry as CreatableTopic, context))
       refused.set(entry, 'CLUSTER_AUTHORIZATION_FAILED')
   }
   if (refused.size === 0) return handle(request)
@@ -76,9 +76,16 @@ function mayUse({ type, name }: Resource, operation: number, context: RequestCon
   return isGranted(context, operation, type, name)
 }
 
-/** With a source, a new topic can show any topic in any store that the brokers reach. */
-function mayUseSource({ configs }: CreatableTopic, context: RequestContext): boolean {
-  return !configs.some(({ name }) => isSourceSetting(name)) || isGrantedOnCluster(context, Operation.ALTER)
+/**
+ * With a source, a new topic can show any topic in any store that the brokers reach. The replicas of an
+ * internal topic decide how safe the offsets and transactions of all users are. Both choices need an
+ * administrator.
+ */
+function mayChooseShape({ name, configs }: CreatableTopic, context: RequestContext): boolean {
+  const isPrivileged =
+    context.broker.internalTopics.find(name) !== undefined ||
+    configs.some(config => isSourceSetting(config.name))
+  return !isPrivileged || isGrantedOnCluster(context, Operation.ALTER)
 }
 
 /** Serves the entries of a request that are not refused, and adds the errors of the others. */

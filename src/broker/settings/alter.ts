@@ -10,7 +10,6 @@
 import type { Cluster } from '../../cluster/cluster.ts'
 import { ConfigResource } from '../../cluster/metadata/metadata.ts'
 import { KafkaError } from '../../protocol/errors.ts'
-import { GROUP_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { KeyStoreError } from '../../security/key-store/key-store-error.ts'
 import { findTopicNameFault } from '../../storage/log/segment-names.ts'
 import { parseClientMetricsSettings } from './client-metrics-settings.ts'
@@ -21,7 +20,7 @@ import { findUnknownLogDirs } from './load.ts'
 import { requireEnforceable } from './schema-settings.ts'
 import { itemsOf, refusalOf, type Setting } from './setting.ts'
 import { findTierDefaultProblems, requireTierRules } from './tiering/topic-rules.ts'
-import { findTopicSetting, parseTopicSettings } from './topic-settings.ts'
+import { findTopicSetting, parseTopicSettings, requireCompaction } from './topic-settings.ts'
 
 /** The settings of one resource, by name. */
 type Settings = ReadonlyMap<string, string>
@@ -164,12 +163,7 @@ export class ConfigAlterations {
     if (!cluster.metadata.findTopic(name)) {
       throw new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', `The topic '${name}' does not exist.`)
     }
-    if (name === GROUP_TOPIC && overrides.get('cleanup.policy') !== 'compact') {
-      throw new KafkaError(
-        'INVALID_CONFIG',
-        `cleanup.policy of ${name} must be compact, which keeps the newest offsets of all groups`,
-      )
-    }
+    requireCompaction(name, overrides)
     const present = cluster.metadata.configsOf(ConfigResource.TOPIC, name)
     requireTierRules({ name, present, wanted: overrides }, settings, cluster.metadata)
     return requireEnforceable(overrides, cluster.metadata)

@@ -6,10 +6,12 @@
  * setting is used, or else Kafka's default. Some broker settings exist in several units (`log.retention.ms`,
  * `.minutes`, `.hours`). If several of them are set, the one with the highest precedence is used.
  */
+
 import { MOUNT_SOURCE, RESTORE_SOURCE } from '../../cluster/metadata/tier-table.ts'
 import type { PartitionRules } from '../../cluster/partitions/partition.ts'
 import { Compression } from '../../protocol/compression.ts'
 import { KafkaError } from '../../protocol/errors.ts'
+import { GROUP_TOPIC, SCHEMAS_TOPIC, TRANSACTION_TOPIC } from '../../protocol/internal/topic-names.ts'
 import type { LogSettings, TierSettings } from '../../storage/log/log-settings.ts'
 import {
   kafkaSettings,
@@ -147,6 +149,19 @@ export function parseTopicSettings(
     throw new KafkaError('INVALID_CONFIG', problem)
   }
   return overrides
+}
+
+/**
+ * Throws if a compacted topic of the brokers would get another policy. Its partitions would ignore that, but
+ * Confluent's registry would refuse to start, and Apache Kafka would obey after a return to it.
+ */
+export function requireCompaction(name: string, overrides: TopicOverrides): void {
+  const isCompacted = name === GROUP_TOPIC || name === TRANSACTION_TOPIC || name === SCHEMAS_TOPIC
+  if (!isCompacted || overrides.get('cleanup.policy') === 'compact') return
+  throw new KafkaError(
+    'INVALID_CONFIG',
+    `cleanup.policy of ${name} must be compact, which keeps the newest record of each key`,
+  )
 }
 
 /**

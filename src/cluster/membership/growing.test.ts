@@ -29,7 +29,7 @@ test.each(Object.entries(versions))(
         listeners: 'PLAINTEXT://broker-1:9092',
       })
       await cluster.createTopic('t', [[1]])
-      await cluster.createTopic('__kv', [[1]])
+      await cluster.brokers.get(1)!.context.topicCreation.createOnUse('__kv', { replicationFactor: 1 })
       const { partitions } = alone.context.cluster
       const append = async (value: string, on = partitions) => {
         const answer = await on.find('t', 0)!.append(buildBatch([{ key: null, value, timestamp: 1 }]), null)
@@ -152,7 +152,7 @@ test('one broker goes on after the majority was lost, and others join it', () =>
 
 test('the key-value store returns to brokers that were there before its recovery', () =>
   SimulatedCluster.play(async cluster => {
-    await cluster.createTopic('__kv', [[1, 2, 3]])
+    await cluster.brokers.get(1)!.context.topicCreation.createOnUse('__kv', { replicationFactor: 3 })
     for (const id of [1, 2, 3]) cluster.hosts.get(id)!.kill()
     const { disk, clock, random } = cluster.hosts.get(1)!.boot()
     await recoverQuorum(

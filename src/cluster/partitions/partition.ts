@@ -9,12 +9,14 @@
  * - Batches are appended in the order in which they arrive, even if another thread validates some of them.
  * - Clients read only below the high watermark.
  */
+
 import type { BufferRef } from '../../base/buffer-pool.ts'
 import { isPromise } from '../../base/built-ins.ts'
 import type { Clock } from '../../base/clock.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import { errorCodeOf } from '../../protocol/error-code-of.ts'
 import { ErrorCode, type ErrorName, isRetriable, KafkaError } from '../../protocol/errors.ts'
+import { GROUP_TOPIC } from '../../protocol/internal/topic-names.ts'
 import {
   baseSequenceOf,
   isTransactional,
@@ -50,6 +52,8 @@ export interface PartitionRules extends StorageRules {
    * Whether no client keeps the offsets. After a loss, the topic's owner lets other counters jump instead.
    */
   readonly hasOwnCounters?: boolean
+  /** Whether only the topic's owner in the broker may append and delete records. */
+  readonly isInternal?: boolean
 }
 
 export interface AppendResponse {
@@ -230,6 +234,7 @@ export class Partition {
     epoch = -1,
   ): AppendResponse | Promise<AppendResponse> {
     const { rules, log } = this
+    this.requireOpenToClients()
     log.requireUsable()
     this.tier?.requireWritable()
     if (acks === ALL && this.replica.isReplicated) {
@@ -385,6 +390,7 @@ export class Partition {
    * undefined if the same marker is already there. With `term`, this broker must lead in that term.
    */
   async endTransaction(end: TransactionEnd, term?: number): Promise<number | undefined> {
+    if (this.topic !== GROUP_TOPIC) this.requireOpenToClients() // only offsets are part of transactions
     // The transaction has no records here, and a marker would take the offset of one that is still to come.
     if (this.tier?.isReadOnly) return undefined
     const append = () => {
@@ -455,6 +461,14 @@ export class Partition {
       const { flight } = this.replica.append(batch, ref)
       return { committed: this.#whenAcked(flight.committed, this.log.endOffset, this.rules) }
     })
+  }
+
+  /**
+   * Throws for an internal topic. Kafka exempts the client id `__admin_client`, but anybody can claim that.
+   */
+  requireOpenToClients(): void {
+    if (this.rules.isInternal)
+      throw new KafkaError('INVALID_TOPIC_EXCEPTION', `only the broker may write to ${this.topic}`)
   }
 
   #requireTerm(term: number | undefined): void {
@@ -531,7 +545,10 @@ export class Partition {
     const { log } = this
     this.replica.requireServing()
     log.requireUsable()
-    if (!ignoresPolicy) this.tier?.requireWritable()
+    if (!ignoresPolicy) {
+      this.requireOpenToClients()
+      this.tier?.requireWritable()
+    }
     if (!log.settings.isDeleted && !ignoresPolicy) {
       throw new KafkaError(
         'POLICY_VIOLATION',

@@ -10,6 +10,10 @@ export const TRANSACTION_TOPIC = '__transaction_state'
 export const SHARE_STATE_TOPIC = '__share_group_state'
 /** The log of the schema registry. Confluent's registry can use it too, so it is not marked as internal. */
 export const SCHEMAS_TOPIC = '_schemas'
+/**
+ * The settings that `_schemas` needs. A record escapes the quotes of a schema, so it is larger than the text.
+ */
+export const SCHEMAS_TOPIC_CONFIGS = { 'cleanup.policy': 'compact', 'max.message.bytes': String(8 << 20) }
 
 /** The names of all internal topics begin with two underscores, except that of the schema registry. */
 export function isStateOfBrokers(topic: string): boolean {

@@ -3,7 +3,7 @@
  * docs/internals/schema-registry.md follows a request through its parts.
  */
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
-import { SCHEMAS_TOPIC } from '../../protocol/internal/topic-names.ts'
+import { SCHEMAS_TOPIC, SCHEMAS_TOPIC_CONFIGS } from '../../protocol/internal/topic-names.ts'
 import type { ServiceDefinition } from '../service.ts'
 import { settings } from './settings.ts'
 
@@ -26,8 +26,7 @@ export const registry = {
   sharedTopic: {
     name: SCHEMAS_TOPIC,
     featureLevel: FeatureLevel.SCHEMAS,
-    // In a record, the quotes of a schema are escaped, so it is larger than its text.
-    configs: { 'cleanup.policy': 'compact', 'max.message.bytes': String(8 << 20) },
+    configs: SCHEMAS_TOPIC_CONFIGS,
   },
   checksRecords: true,
   load: () => import('./registry.ts'),

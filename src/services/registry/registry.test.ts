@@ -6,7 +6,7 @@ import { RegistryScene, recordWith } from '../../../test/support/registry-scene.
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
 import { JUMPED_MIN } from '../../base/counter-jump.ts'
 import { silentLogger } from '../../base/logger.ts'
-import { deleteTopics, growTopics, trimPartitions } from '../../client/topics.ts'
+import { deleteTopics } from '../../client/topics.ts'
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { records } from './state/records.ts'
 
@@ -186,13 +186,12 @@ test('a broken record of a schema stops writes, but not reads, until a tombstone
     expect(await scene.register(2, 'other', '"long"')).toMatchObject({ id: 2 })
   }))
 
-test('a topic that would lose schemas takes no writes, and the refusal has the remedy', () =>
+test('a topic to which an earlier build has added partitions takes no writes, and the refusal has the remedy', () =>
   play(async scene => {
-    await scene.cluster.createTopic('_schemas', [[1, 2, 3]])
-    expect((await scene.register(2, 'orders', '"int"')).message).toContain('cleanup.policy=compact')
-    await scene.configure('_schemas', { 'cleanup.policy': 'compact' })
     expect(await scene.register(2, 'orders', '"int"')).toMatchObject({ id: 1 })
-    await growTopics(scene.cluster.client, new Map([['_schemas', 2]]))
+    const controller = scene.cluster.brokers.values().find(({ context }) => context.cluster.isController)!
+    await controller.context.cluster.admin.createPartitions('_schemas', 2, null, false)
+    await scene.cluster.pause(100)
     expect((await scene.register(2, 'other', '"int"')).message).toContain('has 2 partitions')
     expect(await scene.call(3, 'GET /subjects')).toEqual(['orders'])
   }))
@@ -266,10 +265,8 @@ test('ids jump after the beginning of the topic was deleted', () =>
   play(async scene => {
     const { cluster } = scene
     await scene.register(1, 'orders', '"int"')
-    await scene.configure('_schemas', { 'cleanup.policy': 'delete' })
-    await cluster.client.requireTopic('_schemas')
-    await trimPartitions(cluster.client, [{ topic: '_schemas', partition: 0, offset: 1 }])
-    await scene.configure('_schemas', { 'cleanup.policy': 'compact' })
+    const partition = cluster.brokers.get(scene.leader)!.context.cluster.partitions.require('_schemas', 0)
+    await partition.deleteRecordsBefore(1, { ignoresPolicy: true })
     await restartAll(cluster)
     expect((await scene.register(1, 'other', '"string"')).id).toBeGreaterThan(JUMPED_MIN)
   }))

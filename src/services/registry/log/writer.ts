@@ -91,8 +91,6 @@ export class Writer {
   findObstacle({ broken }: RegistryState): string | undefined {
     const { form } = this.#options.log
     const [first] = broken
-    if (form?.isDeleted)
-      return 'retention deletes the records of _schemas, and would lose schemas: run `loggerhead topic alter _schemas --set cleanup.policy=compact`'
     if (form && form.partitions > 1)
       return `_schemas has ${form.partitions} partitions, and must have one: run \`loggerhead schema export\`, delete the topic, and run \`loggerhead schema import\``
     return (
