@@ -59,6 +59,8 @@ export interface S3Call extends S3Context {
   readonly signal: AbortSignal
   /** Returns the bucket of the request, or throws NoSuchBucket. */
   bucket(): Promise<Bucket>
+  /** Returns whether the caller has a right on a bucket. A public prefix does not count. */
+  hasRight(right: Right, bucketName: string): boolean
   /** Throws AccessDenied unless the caller has a right on a bucket. With `key`, a public prefix counts. */
   authorize(right: Right, bucketName: string, key?: string): Promise<void>
   /** Returns the body. It gets a checksum with `algorithm`, if the client has sent none. Call it once. */

@@ -108,6 +108,10 @@ export class S3Server {
     const { query, headers } = signed ?? request
     const principal = { user: signed?.user ?? ANONYMOUS, host: http.clientHost }
     const budget = host.turnBudget
+    const hasRight: S3Call['hasRight'] = (right, name) =>
+      keys.isOpen
+        ? mayUseOpenPort(request, exchange.cors !== undefined, right, name)
+        : signed !== undefined && allows(host, principal, right, name, true)
     return {
       ...this.#context,
       bucketName,
@@ -120,11 +124,9 @@ export class S3Server {
       cause: { ...principal, requestId },
       signal: http.signal,
       bucket: async () => (exchange.bucket ??= await requireBucket(buckets, bucketName)),
+      hasRight,
       authorize: async (right, name, publicKey) => {
-        const isAllowed = keys.isOpen
-          ? mayUseOpenPort(request, exchange.cors !== undefined, right, name)
-          : signed && allows(host, principal, right, name, true)
-        if (isAllowed) return
+        if (hasRight(right, name)) return
         const mayBePublic = right === 'READ' && publicKey !== undefined
         if (mayBePublic && isPublic(await this.#settingOf(name, 'policy'), publicKey)) return
         if (keys.isOpen) throw s3Error('AccessDenied', FOREIGN)

@@ -81,6 +81,8 @@ export interface NotificationRule {
 }
 
 export interface Notifications {
+  /** Whether the principal must keep the right to list the bucket. Earlier builds did not demand it. */
+  readonly needsListing?: boolean
   readonly rules: readonly NotificationRule[]
   /** The user who has set the rules. The relay has its rights. */
   readonly principal: { readonly user: string; readonly host: string; readonly proof?: 'password' | 'none' }

@@ -5,9 +5,11 @@
  *
  * After a crash between the last two steps, the position tells the next leader what is delivered.
  */
+
 import { type Clock, pause } from '../../../base/clock.ts'
 import type { Leadership } from '../../../blob-log/blob-log.ts'
 import { hasLetter } from '../../../blob-log/records.ts'
+import { Operation } from '../../../security/acl.ts'
 import type { ServiceHost } from '../../service.ts'
 import type { Bucket, BucketMachine } from '../state/machine.ts'
 import { EventProducer } from './event-producer.ts'
@@ -96,6 +98,11 @@ class Relay implements Job {
         const as = JSON.stringify(principal)
         if (!this.#host.canLogIn(principal))
           throw new Error(`${principal.user} cannot log in any more: set the notifications as another user`)
+        if (
+          notifications.needsListing &&
+          !this.#host.authorizeBlobLog(principal, Operation.DESCRIBE, bucket.topic, true)
+        )
+          throw new Error(`${principal.user} needs the right DESCRIBE on the topic ${bucket.topic}`)
         if (this.#connected?.as !== as) {
           this.disconnect()
           const producer = new EventProducer(this.#host, bucket, await this.#host.client(principal))

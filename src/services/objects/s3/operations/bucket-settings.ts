@@ -45,10 +45,10 @@ export const bucketSettingOperations: readonly Operation[] = [
     const rules = await requireSetting(call, 'lifecycle', 'NoSuchLifecycleConfiguration')
     return xmlResponse('LifecycleConfiguration', { Rule: rules.map(ruleFields) })
   }),
-  setter('PutBucketLifecycleConfiguration', 'lifecycle', 200, async call => ({
-    kind: 'lifecycle',
-    value: await readLifecycle(call),
-  })),
+  setter('PutBucketLifecycleConfiguration', 'lifecycle', 200, async call => {
+    await call.authorize('DELETE', call.bucketName) // the rules delete on behalf of their author
+    return { kind: 'lifecycle', value: await readLifecycle(call) }
+  }),
   deleter('DeleteBucketLifecycle', 'lifecycle', 'lifecycle'),
   getter('GetBucketPolicy', 'policy', async call => ({
     status: 200,

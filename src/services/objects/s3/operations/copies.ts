@@ -66,7 +66,9 @@ async function copyObject(call: S3Call): Promise<HttpResponse> {
     ...(replaces(call, 'x-amz-metadata-directive') && { headers: given.headers }),
     ...(replaces(call, 'x-amz-tagging-directive') && { tags: given.tags ?? [] }),
   }
-  const write = { key, conditions: writeConditionsOf(headers), cause, ...replaced }
+  // A public prefix opens the bytes and headers of an object, but not its tags.
+  const hidden = call.hasRight('READ', source.bucketName) ? {} : { tags: [] }
+  const write = { key, conditions: writeConditionsOf(headers), cause, ...hidden, ...replaced }
   const algorithm = headers.get('x-amz-checksum-algorithm')
   if (source.bucketName === call.bucketName && !algorithm) {
     const isChange = replaced.headers || replaced.tags || headers.has('x-amz-storage-class')

@@ -123,7 +123,8 @@ async function headOf(call: S3Call, reader: BucketReader) {
   const { start, end, checksum } = slice ?? { start: 0, end: content.size, checksum: content.checksum }
   const isPartial = slice && start < end
   if (isPartial) headers['content-range'] = `bytes ${start}-${end - 1}/${content.size}`
-  if (tags?.length) headers['x-amz-tagging-count'] = `${tags.length}`
+  if (tags?.length && call.hasRight('READ', call.bucketName))
+    headers['x-amz-tagging-count'] = `${tags.length}`
   if (call.headers.get('x-amz-checksum-mode') === 'ENABLED') Object.assign(headers, checksumHeaders(checksum))
   Object.assign(headers, own, { 'accept-ranges': 'bytes', 'content-length': `${end - start}` })
   return { head: { status: isPartial ? 206 : 200, headers }, content, start, end }

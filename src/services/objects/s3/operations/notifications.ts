@@ -57,13 +57,15 @@ async function put(call: S3Call) {
   const rules = root.children.map(ruleOf)
   if (rules.length > RULES_MAX || new Set(rules.map(({ id }) => id)).size < rules.length)
     throw s3Error('InvalidArgument', `A bucket may have ${RULES_MAX} notifications, with different ids.`)
+  // Events show keys, sizes and ETags, as a listing does.
+  if (rules.length > 0) await call.authorize('DESCRIBE', call.bucketName)
   for (const { topic } of rules) await requireTarget(call, topic)
   // The delivery stops if the user is deleted, or if the listeners begin to ask for a login.
   const proof = (['password', 'none'] as const).find(one => host.canLogIn({ ...principal, proof: one }))
   const creator = { user: principal.user, host: principal.host, ...(proof && { proof }) }
   // The new rules also apply to the events that still wait.
   await awaitEvents(bucket, host.clock)
-  const value = rules.length > 0 ? { rules, principal: creator } : undefined
+  const value = rules.length > 0 ? { rules, principal: creator, needsListing: true } : undefined
   await bucket.write('configure', { kind: 'notifications', value })
   return { status: 200 }
 }

@@ -44,6 +44,7 @@ async function setUp(lostChunk?: number, chunks = 3) {
     downloads: new Set(),
     buckets: { find: async () => bucket },
     bucket: async () => bucket,
+    hasRight: () => true,
     authorize: async () => {},
     key: 'k',
     query: new Map(),
