@@ -374,7 +374,18 @@ async function openCluster(start: Start, { folders, directories, producers, time
   const ignored = new IgnoredSettings(logger)
   const topicCreation = new TopicCreation(cluster, settings, ignored, askAsBroker)
   const passwords = passwordsOf(start, metadata)
-  return { cluster, settings, engines, housekeeping, ignored, topicCreation, passwords, askAsBroker }
+  const authorizer = openAuthorizer(config, metadata.acls, logger, clock)
+  return {
+    cluster,
+    authorizer,
+    settings,
+    engines,
+    housekeeping,
+    ignored,
+    topicCreation,
+    passwords,
+    askAsBroker,
+  }
 }
 
 function passwordsOf({ config, clock, random }: Start, { credentials }: Metadata): PasswordLogins {
@@ -393,7 +404,7 @@ function openGroups(
   const serveOwn = (frame: Buffer) => serveAsBroker(start.dispatcher!, frame)
   const world = { config, clock, time, random, logger, limitHits, rebalances }
   const parts = { cluster, settings, engines, internalTopics, topicCreation, askController, serveOwn }
-  const { close, ...coordinators } = openCoordinators({ ...world, ...parts })
+  const { close, ...coordinators } = openCoordinators({ ...world, ...parts, authorizer: opened.authorizer })
   stops.push(close)
   return coordinators
 }
@@ -423,7 +434,7 @@ function openStateMachines(
 function contextOf(
   start: Start,
   { directories }: OpenStorage,
-  { cluster, settings, housekeeping, ignored, topicCreation, passwords }: OpenCluster,
+  { cluster, authorizer, settings, housekeeping, ignored, topicCreation, passwords }: OpenCluster,
   owners: OpenGroups & OpenStateMachines,
 ): BrokerContext {
   const { config, certificates, clock, random, logger, limitHits, stops } = start
@@ -444,7 +455,7 @@ function contextOf(
     apis: () => advertisedApis(handlers, context),
     cluster,
     passwords,
-    authorizer: openAuthorizer(config, cluster.metadata.acls, logger, clock),
+    authorizer,
     tokens,
     directories,
     space: housekeeping.space,

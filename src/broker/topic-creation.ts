@@ -1,5 +1,6 @@
 /** Creates topics for clients, and checks the settings that clients request for them. */
 
+import type { Owner } from '../base/owner-quota.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { Charge, NewTopic } from '../cluster/controller/controller.ts'
 import { ConfigResource, type TopicImage } from '../cluster/metadata/metadata.ts'
@@ -24,6 +25,7 @@ export type AskController = (
 /** A topic that a client wants to create. */
 export interface WantedTopic {
   name: string
+  owner?: Owner
   partitions: number
   replicationFactor: number
   assignments: NewTopic['assignments']

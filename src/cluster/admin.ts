@@ -5,6 +5,7 @@
  * Only the controller serves them; on another node, they reject with NOT_CONTROLLER. Each is decided on the
  * metadata as it is after all earlier changes, and resolves when its change is durable and applied.
  */
+
 import { KafkaError } from '../protocol/errors.ts'
 import {
   type AlteredQuota,
@@ -18,6 +19,7 @@ import { type AccessChange, withKeysOfDeleted } from './metadata/access-records.
 import { FeatureLevel } from './metadata/feature-level.ts'
 import type { Metadata, TopicImage } from './metadata/metadata.ts'
 import type { MetadataChange } from './metadata/metadata-records.ts'
+import type { Authorship, StoredConfigs } from './metadata/resource-configs.ts'
 import type { ProducerIds } from './partitions/producer-ids.ts'
 
 export interface ClusterAdminOptions {
@@ -99,10 +101,14 @@ export class ClusterAdmin {
     resourceName: string,
     decide: (present: ReadonlyMap<string, string>) => ReadonlyMap<string, string>,
     validateOnly: boolean,
+    authorshipOf: (present: StoredConfigs, wanted: ReadonlyMap<string, string>) => Authorship = present =>
+      present,
   ): Promise<void> {
     await this.#change(() => {
-      const value = decide(this.#metadata.configsOf(resourceType, resourceName))
-      const changes = this.#controller.alterConfigs(resourceType, resourceName, value)
+      const present = this.#metadata.configs.of(resourceType, resourceName)
+      const value = decide(present.value)
+      const { owner, runAs } = authorshipOf(present, value)
+      const changes = this.#controller.alterConfigs(resourceType, resourceName, value, { owner, runAs })
       return { changes: validateOnly ? [] : changes, result: undefined }
     })
   }

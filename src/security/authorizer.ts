@@ -4,7 +4,9 @@
  * A rule that denies beats all rules that allow. What no rule allows is refused. Decisions are remembered
  * until the rules change, because a producer needs one for each partition of each request.
  */
+
 import type { Logger } from '../base/logger.ts'
+import type { Owner } from '../base/owner-quota.ts'
 import { shortened } from '../protocol/errors.ts'
 import { type Acl, nameOf, Operation, Permission, ResourceType } from './acl.ts'
 import { type Acls, type PatternIndex, type Rule, WILDCARD } from './acls.ts'
@@ -225,4 +227,9 @@ function entryOf<Key, Value>(map: Map<Key, Value>, key: Key, create: () => Value
     map.set(key, value)
   }
   return value
+}
+
+/** Returns who owns the state that a user creates. Clients without a login cannot be told apart. */
+export function ownerOf(user: string): Owner {
+  return user === 'ANONYMOUS' ? undefined : user
 }

@@ -15,8 +15,8 @@ export const alterConfigs = handler(AlterConfigs, {
   notes: 'For all resources except loggers, as in Kafka.',
   beforeForward: ({ resources }, { broker }) =>
     broker.alterations.requireCertificates(resources.map(alterationOf)),
-  async handle({ resources, validateOnly }, { broker }) {
-    return { responses: await alterEach(resources.map(alterationOf), validateOnly, broker) }
+  async handle({ resources, validateOnly }, context) {
+    return { responses: await alterEach(resources.map(alterationOf), validateOnly, context) }
   },
 })
 

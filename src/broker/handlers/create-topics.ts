@@ -8,6 +8,7 @@
  * - v5: the response contains the topic's settings.
  * - v7: the response contains the topic's id.
  */
+
 import { nodesOf, type TopicImage } from '../../cluster/metadata/metadata.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import {
@@ -16,6 +17,7 @@ import {
   CreateTopics,
 } from '../../protocol/messages/create-topics.ts'
 import { Operation } from '../../security/acl.ts'
+import { ownerOf } from '../../security/authorizer.ts'
 import type { RequestContext } from '../context.ts'
 import { isAllowedOnTopic } from '../requests/access.ts'
 import { handler } from '../requests/handler.ts'
@@ -35,13 +37,22 @@ export const createTopics = handler(CreateTopics, {
     }
     const repeated = repeatedNames(request.topics)
     const { topicCreation, internalTopics, throttle, limitHits } = context.broker
-    // Only its description has the right shape for the topic of a service.
-    const isReserved = ({ name }: CreatableTopic) =>
-      !context.session.isInternal && internalTopics.find(name)?.clients === 'administrators'
+    // Only its description has the right shape for the topic of a service. The replicas of the key-value
+    // store may be chosen by those who may configure its log.
+    const isReserved = ({ name }: CreatableTopic) => {
+      const topic = internalTopics.find(name)
+      if (context.session.isInternal || topic?.clients !== 'administrators') return false
+      return topic.open !== undefined || !isAllowedOnTopic(context, Operation.ALTER_CONFIGS, name)
+    }
     const single = request.topics.filter(topic => !repeated.has(topic.name))
     const wanted = single.filter(topic => !isReserved(topic))
     const charge = throttle.mutations(context, context.version >= STRICT_SINCE)
-    const created = await topicCreation.create(wanted.map(wantedOf), request.validateOnly, charge.take)
+    const owner = ownerOf(context.session.user)
+    const created = await topicCreation.create(
+      wanted.map(topic => ({ ...wantedOf(topic), owner })),
+      request.validateOnly,
+      charge.take,
+    )
     const results = wanted.map((topic, index) => {
       const outcome = created[index]!
       limitHits.noteError(outcome)

@@ -17,8 +17,8 @@ export const incrementalAlterConfigs = handler(IncrementalAlterConfigs, {
   notes: 'For topics, brokers, loggers, groups and client metrics.',
   beforeForward: ({ resources }, { broker }) =>
     broker.alterations.requireCertificates(resources.map(alterationOf)),
-  async handle({ resources, validateOnly }, { broker }) {
-    return { responses: await alterEach(resources.map(alterationOf), validateOnly, broker) }
+  async handle({ resources, validateOnly }, context) {
+    return { responses: await alterEach(resources.map(alterationOf), validateOnly, context) }
   },
 })
 

@@ -76,7 +76,7 @@ test('refuses a name that collides with another one, although it begins like an 
 })
 
 test('the topics of the brokers are created although clients have reached the limits', async () => {
-  const config = { 'loggerhead.topics.max': 1, 'loggerhead.partitions.max': 2 }
+  const config = { 'loggerhead.topics.max': 1, 'loggerhead.partitions.max': 1 }
   const { client } = await startLiveBroker({ config })
   await createTopic(client, 't')
   for (const name of ['_schemas', '__consumer_offsets'])

@@ -6,16 +6,21 @@
  */
 
 import { canonicalIp, isLoopbackIp } from '../../base/ip-address.ts'
+import type { Cluster } from '../../cluster/cluster.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { SCHEMAS_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { CLUSTER_NAME, Operation, ResourceType } from '../../security/acl.ts'
-import type { Principal } from '../../security/authorizer.ts'
-import type { BrokerContext, RequestContext, Session } from '../context.ts'
+import type { Authorizer, Principal } from '../../security/authorizer.ts'
+import type { InternalTopics } from '../internal-topics/internal-topics.ts'
 
 /** The part of a request's context that tells who wants something. */
 export interface Asking {
-  readonly broker: Pick<BrokerContext, 'authorizer' | 'cluster' | 'internalTopics'>
-  readonly session: Pick<Session, 'user' | 'clientHost' | 'isInternal'>
+  readonly broker: {
+    readonly authorizer: Authorizer | undefined
+    readonly cluster: Cluster
+    readonly internalTopics: InternalTopics
+  }
+  readonly session: { readonly user: string; readonly clientHost: string; readonly isInternal: boolean }
 }
 
 /** Returns the caller of a service, who has no connection to a Kafka listener. */
@@ -186,11 +191,7 @@ export function requireTopicRight(asking: Asking, operation: number, topic: stri
 }
 
 /** Like `requireTopicRight`, but for the id of a topic. Does nothing if there is no such topic. */
-export function requireTopicIdRight(
-  { broker, session }: Pick<RequestContext, 'broker' | 'session'>,
-  operation: number,
-  topicId: string,
-): void {
+export function requireTopicIdRight({ broker, session }: Asking, operation: number, topicId: string): void {
   const topic = broker.cluster.metadata.findTopicById(topicId)
   if (topic && (hasRules(broker) || isGuarded({ broker }, topic.name)))
     requireTopicRight({ broker, session }, operation, topic.name)

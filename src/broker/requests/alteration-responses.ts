@@ -2,9 +2,16 @@
  * Alters settings for AlterConfigs and IncrementalAlterConfigs. Returns one result for each resource, in the
  * order of the request.
  */
+
+import { ConfigResource } from '../../cluster/metadata/metadata.ts'
+import type { RunAs, StoredConfigs } from '../../cluster/metadata/resource-configs.ts'
 import { KafkaError } from '../../protocol/errors.ts'
-import type { BrokerContext } from '../context.ts'
+import { Operation } from '../../security/acl.ts'
+import { ownerOf } from '../../security/authorizer.ts'
+import type { RequestContext } from '../context.ts'
 import type { Alteration } from '../settings/alter.ts'
+import { DEAD_LETTER_COPIES, DEAD_LETTER_TOPIC } from '../settings/group-settings.ts'
+import { isAllowedOnTopic, isGrantedOnNamedTopic } from './access.ts'
 import { type WireError, wireErrorOf } from './wire-error.ts'
 
 export interface AlterationResponse extends WireError {
@@ -15,7 +22,7 @@ export interface AlterationResponse extends WireError {
 export async function alterEach(
   alterations: readonly Alteration[],
   validateOnly: boolean,
-  broker: BrokerContext,
+  context: RequestContext,
 ): Promise<AlterationResponse[]> {
   const counts = new Map<string, number>()
   for (const alteration of alterations) {
@@ -25,7 +32,7 @@ export async function alterEach(
   const answers: AlterationResponse[] = []
   for (const alteration of alterations) {
     const isRepeated = counts.get(keyOf(alteration))! > 1
-    answers.push(await answer(alteration, isRepeated, validateOnly, broker))
+    answers.push(await answer(alteration, isRepeated, validateOnly, context))
   }
   return answers
 }
@@ -34,18 +41,54 @@ async function answer(
   alteration: Alteration,
   isRepeated: boolean,
   validateOnly: boolean,
-  broker: BrokerContext,
+  context: RequestContext,
 ): Promise<AlterationResponse> {
   const { resourceType, resourceName } = alteration
   try {
     if (isRepeated) throw new KafkaError('INVALID_REQUEST', 'Each resource must appear at most once.')
-    await broker.alterations.alter(alteration, validateOnly)
+    await context.broker.alterations.alter(alteration, validateOnly, (present, wanted) => ({
+      owner: ownerOf(context.session.user),
+      runAs:
+        resourceType === ConfigResource.GROUP
+          ? deadLetterUserOf(alteration, present, wanted, context)
+          : undefined,
+    }))
     return { errorCode: 0, errorMessage: null, resourceType, resourceName }
   } catch (error) {
-    return { ...wireErrorOf(error, broker), resourceType, resourceName }
+    return { ...wireErrorOf(error, context.broker), resourceType, resourceName }
   }
 }
 
 function keyOf({ resourceType, resourceName }: Alteration): string {
   return `${resourceType}:${resourceName}`
+}
+
+/**
+ * Returns the user with whose rights a group's dead letters are written from now on: the last one who has
+ * decided where they go or what they contain. A change of other settings lends nobody's rights to that
+ * decision.
+ */
+function deadLetterUserOf(
+  { operations }: Alteration,
+  present: StoredConfigs,
+  wanted: ReadonlyMap<string, string>,
+  context: RequestContext,
+): RunAs | undefined {
+  const topic = wanted.get(DEAD_LETTER_TOPIC)
+  if (!topic) return undefined
+  if ([DEAD_LETTER_TOPIC, DEAD_LETTER_COPIES].every(name => wanted.get(name) === present.value.get(name))) {
+    // Setting the same topic again is how another user takes over.
+    const isNamed = operations?.some(({ name }) => name === DEAD_LETTER_TOPIC)
+    if (!isNamed || !isAllowedOnTopic(context, Operation.WRITE, topic)) return present.runAs
+  } else if (!isGrantedOnNamedTopic(context, Operation.WRITE, topic))
+    throw new KafkaError(
+      'TOPIC_AUTHORIZATION_FAILED',
+      `${DEAD_LETTER_TOPIC} needs the right WRITE on the topic ${topic}`,
+    )
+  const { user, clientHost: host } = context.session
+  return {
+    user,
+    host,
+    hasPassword: context.broker.cluster.metadata.credentials.credentialsOf(user) !== undefined,
+  }
 }

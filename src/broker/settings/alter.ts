@@ -7,8 +7,10 @@
  * - Before the client gets a response, the change is in the metadata log and in effect.
  * - The levels of loggers are an exception. They take effect immediately, and are not stored.
  */
+
 import type { Cluster } from '../../cluster/cluster.ts'
 import { ConfigResource } from '../../cluster/metadata/metadata.ts'
+import type { Authorship, StoredConfigs } from '../../cluster/metadata/resource-configs.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { KeyStoreError } from '../../security/key-store/key-store-error.ts'
 import { findTopicNameFault } from '../../storage/log/segment-names.ts'
@@ -90,7 +92,11 @@ export class ConfigAlterations {
   }
 
   /** Changes the settings of one resource. If this is not possible, throws the error that the client gets. */
-  async alter(alteration: Alteration, validateOnly: boolean): Promise<void> {
+  async alter(
+    alteration: Alteration,
+    validateOnly: boolean,
+    authorshipOf?: (present: StoredConfigs, wanted: Settings) => Authorship,
+  ): Promise<void> {
     const { resourceType, resourceName, operations, replacement } = alteration
     requireDistinct(operations ?? replacement!)
     requireValues(alteration)
@@ -115,6 +121,7 @@ export class ConfigAlterations {
         return altered
       },
       validateOnly,
+      authorshipOf,
     )
     if (validateOnly) return
     const { ignored, certificates } = this.#options

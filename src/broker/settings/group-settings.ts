@@ -20,14 +20,16 @@ const startOffset = {
   allowed: 'earliest, latest or by_duration:PnDTnHnMn.nS',
 }
 
+export const DEAD_LETTER_TOPIC = 'errors.deadletterqueue.topic.name'
+export const DEAD_LETTER_COPIES = 'errors.deadletterqueue.copy.record.enable'
 const deadLetterTopic = { test: /^(?!__)/, allowed: 'a name that does not begin with __' }
 
 export const groupSettings: Readonly<Record<string, Setting>> = {
   'consumer.session.timeout.ms': int(45_000, { min: 1 }),
   'consumer.heartbeat.interval.ms': int(1_000, { min: 1 }),
   'consumer.assignment.interval.ms': int(0, { min: 0 }),
-  'errors.deadletterqueue.topic.name': string('', { pattern: deadLetterTopic }),
-  'errors.deadletterqueue.copy.record.enable': boolean(false),
+  [DEAD_LETTER_TOPIC]: string('', { pattern: deadLetterTopic }),
+  [DEAD_LETTER_COPIES]: boolean(false),
   'loggerhead.share.retry.backoff.max.ms': int(60_000, { min: 0 }),
   'loggerhead.share.retry.backoff.ms': int(0, { min: 0 }),
   'loggerhead.share.retry.forever': boolean(false),

@@ -1,5 +1,7 @@
 import { expect, test, vi } from 'vitest'
+import { AUTHORIZER, type Grant, grant } from '../../../test/support/console-users.ts'
 import { QueueScene } from '../../../test/support/queue-scene.ts'
+import { alterConfigs } from '../../client/admin/configs.ts'
 import { trimPartitions } from '../../client/topics.ts'
 import { ConfigResource } from '../../cluster/metadata/metadata.ts'
 import { RecordCursor } from '../../protocol/record-cursor.ts'
@@ -160,4 +162,80 @@ test('copies very many headers without decoding them', () =>
     await scene.cluster.pause(1_000)
     expect(decoding).not.toHaveBeenCalled()
     expect((await scene.read('dlq.jobs'))[0]!.headers).toHaveLength(1_006)
+  }))
+
+const SECURED = {
+  ...AUTHORIZER,
+  'super.users': 'User:ANONYMOUS',
+  'errors.deadletterqueue.auto.create.topics.enable': true,
+}
+
+async function allowAnn({ cluster }: QueueScene, ...rights: Grant[]): Promise<void> {
+  await grant(cluster.client, { ann: rights })
+  await cluster.pause(200)
+}
+
+async function configureAsAnn(scene: QueueScene, values: object) {
+  await allowAnn(scene, 'ALTER_CONFIGS GROUP g')
+  const client = await scene.leader.clientFor({ user: 'ann', host: '10.0.0.7' }, { clientId: 'test' })
+  const changes = Object.entries(values).map(([name, value]) => ({
+    operation: 'set' as const,
+    name,
+    value: `${value}`,
+  }))
+  return (await alterConfigs(client, { type: 'group', name: 'g' }, changes))?.error
+}
+
+test('a user cannot send letters to a topic without WRITE, nor add copies to the letters of another user', () =>
+  QueueScene.play({ settings: SECURED, group: { [NAME]: 'dlq.jobs' } }, async scene => {
+    expect(await configureAsAnn(scene, { [NAME]: 'dlq.other-team' })).toBe('TOPIC_AUTHORIZATION_FAILED')
+    expect(await configureAsAnn(scene, group)).toBe('TOPIC_AUTHORIZATION_FAILED')
+  }))
+
+test('letters wait until their user may read the source and create the topic, whoever changes other settings', () =>
+  QueueScene.play({ brokers: 4, settings: SECURED }, async scene => {
+    const remedy = async () => {
+      await scene.cluster.pause(6_000)
+      return scene.warnings.findLast(line => line.includes('dead letters'))
+    }
+    await allowAnn(scene, 'WRITE TOPIC dlq.jobs')
+    expect(await configureAsAnn(scene, group)).toBeUndefined()
+    await scene.configure({ 'share.delivery.count.limit': 3 })
+    await scene.produce(1)
+    await rejectAll(scene, 0)
+    expect(await remedy()).toMatch('ann lacks READ on the topic jobs')
+    await allowAnn(scene, 'READ TOPIC jobs')
+    expect(await remedy()).toMatch('ann lacks CREATE on the topic dlq.jobs')
+    await allowAnn(scene, 'CREATE TOPIC dlq.jobs')
+    expect(await lettersIn(scene)).toEqual([0])
+  }))
+
+test('the user of the letters outlasts a restart, until another user sets the same topic', () =>
+  QueueScene.play({ settings: SECURED }, async scene => {
+    await scene.createTopic('dlq.jobs', [[1]], CONSENT)
+    await allowAnn(scene, 'WRITE TOPIC dlq.jobs')
+    await configureAsAnn(scene, group)
+    await scene.leader.close()
+    await scene.cluster.start(1)
+    await scene.whenLed('jobs')
+    await scene.produce(1)
+    await rejectAll(scene, 0)
+    expect(await lettersIn(scene)).toEqual([])
+    await scene.configure({ [NAME]: 'dlq.jobs' })
+    expect(await lettersIn(scene)).toEqual([0])
+  }))
+
+test('letters that were set up without a recorded user go on after a change of another setting', () =>
+  QueueScene.play({ settings: SECURED }, async scene => {
+    const { admin } = scene.leader.context.cluster
+    await admin.alterConfigs(
+      ConfigResource.GROUP,
+      'g',
+      present => new Map(present).set(NAME, 'dlq.jobs'),
+      false,
+    )
+    expect(await configureAsAnn(scene, { 'share.delivery.count.limit': 3 })).toBeUndefined()
+    await scene.produce(1)
+    await rejectAll(scene, 0)
+    expect(await lettersIn(scene)).toEqual([0])
   }))

@@ -1,12 +1,13 @@
 /**
  * Writes a dead letter for each record that a share group has rejected or given up on (KIP-1191).
  *
- * The broker writes with its own rights. The prefix of the topic's name and the topic's consent are the only
- * guards, so both are checked for each write.
+ * Each write checks the prefix of the topic's name, the topic's consent, and the rights of the user who has
+ * set up the letters. A group can subscribe to other topics later, and a user can lose a right.
  *
  * Invariant: a record is archived only after its letter is committed. After a failure or a new leader, a
  * letter can be written twice. Unlike in Kafka, it is never dropped.
  */
+
 import { type Clock, nextTurn } from '../../base/clock.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
@@ -24,13 +25,16 @@ import {
 } from '../../protocol/record.ts'
 import { BATCH_HEADER_BYTES } from '../../protocol/record-batch.ts'
 import { type RecordInput, recordBytes } from '../../protocol/record-writer.ts'
+import { Operation } from '../../security/acl.ts'
+import { type Asking, askingOf, isGrantedOnTopic, mayCreateTopic } from '../requests/access.ts'
 import { LEADER_TIMEOUT_MS, type Leaders, requireSuccess } from '../requests/broker-request.ts'
 import type { SettingsReader } from '../settings/broker-settings.ts'
+import { DEAD_LETTER_TOPIC } from '../settings/group-settings.ts'
 import type { TopicCreation } from '../topic-creation.ts'
 import { readBatches } from './log-batches.ts'
 import type { QueueSettings } from './queue-settings.ts'
 
-export interface DeadLetterOptions {
+export interface DeadLetterOptions extends Pick<Asking['broker'], 'authorizer' | 'internalTopics'> {
   readonly cluster: Cluster
   readonly clock: Clock
   readonly settings: SettingsReader
@@ -108,7 +112,7 @@ export class DeadLetters {
   /** With `loads`, the letters have copies of their records, as far as these are at hand. */
   async #write(source: LetterSource, ranges: readonly Range[], loads: Promise<void>[] | undefined) {
     const copies = loads !== undefined
-    const topic = await this.#requireTopic(source.settings)
+    const topic = await this.#requireTopic(source, copies)
     const rules = this.#rulesOf(topic)
     const known = copies ? this.#refused.get(source) : undefined
     const [refused, wanted] = [new Map<number, Shape>(), new Map<number, Status>()]
@@ -131,14 +135,14 @@ export class DeadLetters {
         continue
       }
       if (bytes + letter.bytes > bytesMax || batch.length === TURN_RECORDS) {
-        await this.#send(source, batch)
+        await this.#send(source, batch, copies)
         batch = []
         bytes = 0
       }
       batch.push(ownCopyOf(letter))
       bytes += letter.bytes
     }
-    await this.#send(source, batch)
+    await this.#send(source, batch, copies)
     for (const [offset, shape] of refused)
       refuse(`the letter for offset ${offset} needs ${findNeed(shape, rules)} in ${topic.name}`)
   }
@@ -152,22 +156,46 @@ export class DeadLetters {
     }
   }
 
-  async #requireTopic({ deadLetterTopic: name }: QueueSettings): Promise<TopicImage> {
+  /**
+   * `copies` is that of the letters at hand, because the group's settings may have changed since they were
+   * read.
+   */
+  #requireRights({ settings: { runAs, deadLetterTopic }, partition }: LetterSource, copies: boolean): void {
+    if (!runAs) return
+    const { metadata } = this.#options.cluster
+    const asking = askingOf(this.#options, runAs)
+    const fail = (problem: string) =>
+      refuse(`the user ${runAs.user} ${problem}: change that, or set ${DEAD_LETTER_TOPIC} as another user`)
+    if (runAs.hasPassword && !metadata.credentials.credentialsOf(runAs.user)) fail('was deleted')
+    const rights = [
+      [copies ? 'READ' : 'DESCRIBE', partition.topic],
+      ['WRITE', deadLetterTopic],
+    ] as const
+    for (const [operation, topic] of rights)
+      if (!isGrantedOnTopic(asking, Operation[operation], topic))
+        fail(`lacks ${operation} on the topic ${topic}`)
+    if (!metadata.findTopic(deadLetterTopic) && !mayCreateTopic(asking, deadLetterTopic))
+      fail(`lacks CREATE on the topic ${deadLetterTopic}`)
+  }
+
+  async #requireTopic(source: LetterSource, copies: boolean): Promise<TopicImage> {
+    const name = source.settings.deadLetterTopic
     const { cluster, settings, topicCreation } = this.#options
     const prefix = settings.value(PREFIX) ?? ''
     if (!name.startsWith(prefix)) refuse(`the name ${name} must begin with ${prefix}, which is ${PREFIX}`)
     const present = cluster.metadata.findTopic(name)
     if (!present && !settings.value(AUTO_CREATE)) refuse(`create the topic ${name} with ${CONSENT}=true`)
+    this.#requireRights(source, copies)
     const topic =
       present ?? (await topicCreation.createOnUse(name, { configs: [{ name: CONSENT, value: 'true' }] }))
     const consents = cluster.metadata.configsOf(ConfigResource.TOPIC, name).get(CONSENT) === 'true'
     return consents ? topic : refuse(`set ${CONSENT}=true for the topic ${name}`)
   }
 
-  async #send(source: LetterSource, letters: readonly Letter[]): Promise<void> {
+  async #send(source: LetterSource, letters: readonly Letter[], copies: boolean): Promise<void> {
     if (letters.length === 0) return
     const { leaders, clock } = this.#options
-    const topic = await this.#requireTopic(source.settings)
+    const topic = await this.#requireTopic(source, copies)
     const index = source.partition.index % topic.partitions.length
     const timestamp = clock.wall()
     const records = buildBatch(letters.map(({ record }) => ({ ...record, timestamp })))

@@ -2,11 +2,13 @@
  * Builds the parts of a broker that serve share groups, apart from their coordinator of members. None of them
  * has a timer, a topic or a file before a client uses a share group.
  */
+
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { ShareCoordinator } from '../../coordinator/share-coordinator.ts'
 import { SHARE_STATE_TOPIC } from '../../protocol/internal/topic-names.ts'
+import type { Authorizer } from '../../security/authorizer.ts'
 import { withEvent } from '../groups/event-logger.ts'
 import type { InternalTopics } from '../internal-topics/internal-topics.ts'
 import { Leaders } from '../requests/broker-request.ts'
@@ -25,6 +27,7 @@ export interface SharingParts {
   readonly logger: Logger
   readonly limitHits: LimitHits
   readonly cluster: Cluster
+  readonly authorizer: Authorizer | undefined
   readonly settings: SettingsReader
   readonly internalTopics: InternalTopics
   readonly topicCreation: TopicCreation
@@ -37,7 +40,7 @@ export interface SharingParts {
 export type Sharing = ReturnType<typeof openSharing>
 
 export function openSharing(parts: SharingParts) {
-  const { clock, logger, limitHits, cluster, settings, internalTopics, topicCreation } = parts
+  const { clock, logger, limitHits, cluster, settings, internalTopics } = parts
   const { metadata } = cluster
   const coordinator = new ShareCoordinator({
     partitions: () =>
@@ -55,7 +58,7 @@ export function openSharing(parts: SharingParts) {
   const leaders = new Leaders(cluster, parts.serveOwn)
   const timeoutMs = settings.value('share.coordinator.write.timeout.ms')
   const states = new StateClient({ cluster, clock, internalTopics, coordinator, leaders, timeoutMs })
-  const deadLetters = new DeadLetters({ cluster, clock, settings, topicCreation, leaders })
+  const deadLetters = new DeadLetters({ ...parts, leaders })
   const queues = new Queues({ cluster, clock, logger, limitHits, settings, states, deadLetters })
   return {
     coordinator,

@@ -1,8 +1,9 @@
 /** Reads the settings with which the leader of a partition delivers records to one share group. */
+import type { RunAs, StoredConfigs } from '../../cluster/metadata/resource-configs.ts'
 import { IsolationLevel, type Partition } from '../../cluster/partitions/partition.ts'
 import type { DeliverySettings } from '../../coordinator/delivery/share-partition.ts'
 import type { SettingsReader } from '../settings/broker-settings.ts'
-import { groupDefaultText } from '../settings/group-settings.ts'
+import { DEAD_LETTER_COPIES, DEAD_LETTER_TOPIC, groupDefaultText } from '../settings/group-settings.ts'
 
 export interface QueueSettings extends DeliverySettings {
   readonly isolationLevel: number
@@ -10,12 +11,16 @@ export interface QueueSettings extends DeliverySettings {
   readonly offsetReset: string
   readonly deadLetterTopic: string
   readonly copiesRecords: boolean
+  /**
+   * The user whose rights the dead letters need. Undefined if an import or an earlier build has set them up.
+   */
+  readonly runAs: RunAs | undefined
 }
 
 /** `own` has the settings that were set for the group. */
-export function queueSettingsOf(own: ReadonlyMap<string, string>, broker: SettingsReader): QueueSettings {
+export function queueSettingsOf({ value: own, runAs }: StoredConfigs, broker: SettingsReader): QueueSettings {
   const text = (name: string) => own.get(name) ?? groupDefaultText(broker, name) ?? ''
-  const deadLetterTopic = text('errors.deadletterqueue.topic.name')
+  const deadLetterTopic = text(DEAD_LETTER_TOPIC)
   const isCommittedOnly = text('share.isolation.level') === 'read_committed'
   return {
     lockMs: Number(text('share.record.lock.duration.ms')),
@@ -30,7 +35,8 @@ export function queueSettingsOf(own: ReadonlyMap<string, string>, broker: Settin
     isolationLevel: isCommittedOnly ? IsolationLevel.READ_COMMITTED : IsolationLevel.READ_UNCOMMITTED,
     offsetReset: text('share.auto.offset.reset'),
     deadLetterTopic,
-    copiesRecords: text('errors.deadletterqueue.copy.record.enable') === 'true',
+    runAs,
+    copiesRecords: text(DEAD_LETTER_COPIES) === 'true',
   }
 }
 

@@ -141,7 +141,7 @@ export class Queues {
 
   #readSettings(groupId: string): QueueSettings {
     const { cluster, settings } = this.#options
-    const own = queueSettingsOf(cluster.metadata.configsOf(ConfigResource.GROUP, groupId), settings)
+    const own = queueSettingsOf(cluster.metadata.configs.of(ConfigResource.GROUP, groupId), settings)
     return this.#isFull ? { ...own, window: SMALL_WINDOW, roundsUp: false } : own
   }
 

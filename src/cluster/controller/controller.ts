@@ -4,7 +4,9 @@
  * Each method reads the current metadata. It returns the changes to append to the metadata log, or throws the
  * error for the client. A change takes effect when it is replayed.
  */
+
 import { jumpFrom } from '../../base/counter-jump.ts'
+import type { Owner } from '../../base/owner-quota.ts'
 import type { Random } from '../../base/random.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { METADATA_TOPIC, SCHEMAS_TOPIC } from '../../protocol/internal/topic-names.ts'
@@ -12,14 +14,16 @@ import { newUuid } from '../../protocol/uuid.ts'
 import { findTopicNameFault } from '../../storage/log/segment-names.ts'
 import { ConfigResource, goalOf, type Metadata, type TopicImage } from '../metadata/metadata.ts'
 import { type MetadataChange, newPartition, type ReplicaImage } from '../metadata/metadata-records.ts'
-import { requireRoomForReplicas, requireRoomForTopic, requireSmallTopic } from './limits.ts'
+import type { Authorship } from '../metadata/resource-configs.ts'
+import {
+  requireRoomForConfigs,
+  requireRoomForReplicas,
+  requireRoomForTopic,
+  requireSmallTopic,
+} from './limits.ts'
 import { type PlaceableBroker, placeReplicas, placerOf, requireKnownNodes } from './placement.ts'
 import { followDeletion, followSettings } from './tier-changes.ts'
 
-/** Maximum number of resources with settings, for each type of resource except topics. */
-const CONFIG_RESOURCES_MAX = 10_000
-/** Maximum length of all settings of one resource, in characters. They are stored as one record. */
-const CONFIGS_LENGTH_MAX = 256 << 10
 /**
  * Number of producer ids that are reserved at a time. If the broker crashes, the unused ids of the last block
  * are lost, but no id is used twice.
@@ -29,6 +33,7 @@ export const PRODUCER_IDS_PER_SECOND = 100_000
 
 export interface NewTopic {
   name: string
+  owner?: Owner
   /** Number of partitions. −1 means the broker's default. */
   partitions: number
   /** Number of replicas for each partition. −1 means the broker's default. */
@@ -119,12 +124,10 @@ export class Controller {
       ...assignments.map((nodes, index) => addPartition(topicId, index, nodes, place, placedBy)),
     ]
     if (configs.size > 0) {
-      changes.push({
-        type: 'config',
-        resourceType: ConfigResource.TOPIC,
-        resourceName: name,
-        value: configs,
-      })
+      const resource = { resourceType: ConfigResource.TOPIC, resourceName: name }
+      const change = { type: 'config', ...resource, value: configs, owner: topic.owner } as const
+      if (!isExempt) requireRoomForConfigs(change, this.#metadata)
+      changes.push(change)
     }
     return { topicId, changes }
   }
@@ -198,26 +201,17 @@ export class Controller {
     resourceType: number,
     resourceName: string,
     configs: ReadonlyMap<string, string>,
+    authorship: Authorship = {},
   ): MetadataChange[] {
-    let length = 0
-    for (const [name, value] of configs) length += name.length + value.length
-    if (length > CONFIGS_LENGTH_MAX) {
-      throw new KafkaError(
-        'POLICY_VIOLATION',
-        `the settings of one resource may have ${CONFIGS_LENGTH_MAX} characters in all`,
-      )
-    }
     const isNew = this.#metadata.configsOf(resourceType, resourceName).size === 0
     const topic = resourceType === ConfigResource.TOPIC ? this.#metadata.findTopic(resourceName) : undefined
     const tiers = topic ? followSettings(this.#metadata, topic, configs) : []
     if (configs.size === 0) {
       return isNew ? [] : [{ type: 'config', resourceType, resourceName, value: null }, ...tiers]
     }
-    // Settings of topics need no limit here, because the number of topics is limited. For other types,
-    // clients can store settings of resources that do not exist, so the number of resources with settings is
-    // limited.
-    if (isNew && resourceType !== ConfigResource.TOPIC) this.#requireRoomForConfigs(resourceType)
-    return [{ type: 'config', resourceType, resourceName, value: configs }, ...tiers]
+    const change = { type: 'config', resourceType, resourceName, value: configs, ...authorship } as const
+    requireRoomForConfigs(change, this.#metadata)
+    return [change, ...tiers]
   }
 
   /**
@@ -349,16 +343,6 @@ export class Controller {
         'partitions should be a consecutive 0-based integer sequence',
       )
     })
-  }
-
-  #requireRoomForConfigs(resourceType: number): void {
-    let count = 0
-    for (const _ of this.#metadata.resourcesOf(resourceType)) count++
-    if (count < CONFIG_RESOURCES_MAX) return
-    throw new KafkaError(
-      'POLICY_VIOLATION',
-      `${CONFIG_RESOURCES_MAX} resources of this kind have settings already, which is the limit`,
-    )
   }
 }
 

@@ -1,11 +1,13 @@
 /**
- * Limits the topics of a cluster, and the partitions of each broker. Pure.
+ * Limits the topics and settings of a cluster, and the partitions of each broker. Pure.
  *
- * Only new topics and partitions are refused. A move or a repair may take a broker above its limit, because
+ * Only additions are refused. A move or a repair may take a broker above its limit, because
  * refusing it could cost data.
  */
-import { LimitError } from '../../protocol/errors.ts'
-import type { Metadata } from '../metadata/metadata.ts'
+
+import { KafkaError, LimitError } from '../../protocol/errors.ts'
+import { ConfigResource, type Metadata } from '../metadata/metadata.ts'
+import { type ConfigChange, configBytesOf, type StoredConfigs } from '../metadata/resource-configs.ts'
 
 /** The usual number of replicas. A cluster of this size has all topics on each broker. */
 const BROKERS_PER_SHARE = 3
@@ -53,4 +55,46 @@ export function requireRoomForReplicas(
     const text = `a broker holds at most ${max} partitions (loggerhead.partitions.max), and broker ${nodeId} would get ${length} on top of its ${present}`
     throw new LimitError('loggerhead.partitions.max', 'POLICY_VIOLATION', text)
   }
+}
+
+/** Maximum number of resources with settings, for each type except topics, which have their own limit. */
+const CONFIG_RESOURCES_MAX = 10_000
+/** Maximum length of all settings of one resource, in characters. They are stored as one record. */
+const CONFIGS_LENGTH_MAX = 256 << 10
+/**
+ * Memory for the settings of all resources. Each topic adds to it, because large clusters have more topics.
+ */
+const CONFIGS_BYTES = 32 << 20
+/** The size up to which the settings of a topic are always accepted. The number of topics bounds them. */
+const ORDINARY_CONFIG_BYTES = 2 << 10
+
+/** Throws if the settings of a resource would grow beyond a limit, or beyond their owner's share of it. */
+export function requireRoomForConfigs(
+  change: ConfigChange & StoredConfigs,
+  { configs, topicCount }: Metadata,
+): void {
+  const { resourceType, resourceName, value, owner } = change
+  const before = configs.of(resourceType, resourceName)
+  const bytes = configBytesOf(resourceName, value)
+  const growth = bytes - configBytesOf(resourceName, before.value)
+  const isTopic = resourceType === ConfigResource.TOPIC
+  if (growth <= 0 || (isTopic && bytes <= ORDINARY_CONFIG_BYTES)) return
+  let length = 0
+  for (const [name, text] of value) length += name.length + text.length
+  if (length > CONFIGS_LENGTH_MAX)
+    refuse(`the settings of one resource may have ${CONFIGS_LENGTH_MAX} characters in all`)
+  // There are few brokers, and their settings may be the remedy for a full cluster.
+  if (resourceType === ConfigResource.BROKER && /^(|0|[1-9]\d*)$/.test(resourceName)) return
+  if (!configs.quota.allows(owner, growth, CONFIGS_BYTES + ORDINARY_CONFIG_BYTES * topicCount))
+    refuse(
+      `the settings of all resources take ${configs.quota.used} bytes, and this user has no room for more: delete unused ones`,
+    )
+  if (isTopic || before.value.size > 0) return
+  const counts = configs.countsOf(resourceType)
+  if (!counts.allows(owner, 1, CONFIG_RESOURCES_MAX))
+    refuse(`${counts.used} resources of this kind have settings already, which is the limit for this user`)
+}
+
+function refuse(problem: string): never {
+  throw new KafkaError('POLICY_VIOLATION', problem)
 }

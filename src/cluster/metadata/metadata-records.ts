@@ -3,6 +3,7 @@
  *
  * `protocol/internal/cluster-metadata` describes the formats of the records.
  */
+
 import { decode, encode } from '../../protocol/codec.ts'
 import {
   BrokerMetadataKey,
@@ -28,6 +29,7 @@ import { DataFolderError } from '../../storage/directory/data-folder.ts'
 import { type AccessChange, decodeAccessChange, encodeAccessChange } from './access-records.ts'
 import type { QuotaEntity, QuotaValues } from './client-quotas.ts'
 import { type KeyedBytes, tagged } from './record-bytes.ts'
+import type { ConfigChange } from './resource-configs.ts'
 import { decodeTierChange, encodeTierChange, type TierChange } from './tier-table.ts'
 
 /** One change of the metadata. A null value removes the object. */
@@ -37,7 +39,7 @@ export type MetadataChange =
   | { type: 'broker'; nodeId: number; value: BrokerImage | null }
   | { type: 'featureLevel'; name: string; level: number }
   | { type: 'clusterUuid'; uuid: string }
-  | { type: 'config'; resourceType: number; resourceName: string; value: ReadonlyMap<string, string> | null }
+  | ConfigChange
   | { type: 'producerIds'; nextProducerId: number }
   | { type: 'clientQuota'; entity: QuotaEntity; value: QuotaValues | null }
   | AccessChange
@@ -149,13 +151,16 @@ export function encodeChange(change: MetadataChange): KeyedBytes {
       return { key, value: tagged(VERSION, encode(ClusterUuidMetadataValue, VERSION, change)) }
     }
     case 'config': {
-      const { resourceType, resourceName, value } = change
+      const { resourceType, resourceName, value, owner = null, runAs = null } = change
       const key = tagged(
         MetadataRecordType.CONFIG,
         encode(ConfigMetadataKey, VERSION, { resourceType, resourceName }),
       )
       const configs = value && Array.from(value, ([name, text]) => ({ name, value: text }))
-      return { key, value: configs && tagged(VERSION, encode(ConfigMetadataValue, VERSION, { configs })) }
+      return {
+        key,
+        value: configs && tagged(VERSION, encode(ConfigMetadataValue, VERSION, { configs, owner, runAs })),
+      }
     }
     case 'producerIds': {
       const key = tagged(MetadataRecordType.PRODUCER_IDS, encode(ProducerIdsMetadataKey, VERSION, {}))
@@ -220,9 +225,11 @@ export function decodeChange(key: Buffer, value: Buffer | null): MetadataChange 
       return { type: 'clusterUuid', ...decode(ClusterUuidMetadataValue, VERSION, content ?? Buffer.alloc(0)) }
     case MetadataRecordType.CONFIG: {
       const { resourceType, resourceName } = decode(ConfigMetadataKey, VERSION, body)
-      const configs = content ? decode(ConfigMetadataValue, VERSION, content).configs : null
-      const values = configs && new Map(configs.map(config => [config.name, config.value]))
-      return { type: 'config', resourceType, resourceName, value: values }
+      if (!content) return { type: 'config', resourceType, resourceName, value: null }
+      const { configs, owner, runAs } = decode(ConfigMetadataValue, VERSION, content)
+      const values = new Map(configs.map(config => [config.name, config.value]))
+      const authorship = { ...(owner !== null && { owner }), ...(runAs && { runAs }) }
+      return { type: 'config', resourceType, resourceName, value: values, ...authorship }
     }
     case MetadataRecordType.PRODUCER_IDS: {
       const { nextProducerId } = decode(ProducerIdsMetadataValue, VERSION, content ?? Buffer.alloc(0))

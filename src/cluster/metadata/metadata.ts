@@ -8,6 +8,7 @@
  * A cluster may have 200,000 partitions. So a change costs at most as much as its topic is large, and what is
  * true of all partitions is counted as they change.
  */
+
 import { partitionPoint } from '../../base/collections/sorted-set.ts'
 import { Subscribers } from '../../base/subscribers.ts'
 import { KafkaError } from '../../protocol/errors.ts'
@@ -31,6 +32,7 @@ import {
 } from './metadata-records.ts'
 import { partitionInterner } from './partition-image.ts'
 import { ReplicaCounts } from './replica-counts.ts'
+import { ResourceConfigs } from './resource-configs.ts'
 import { TierTable } from './tier-table.ts'
 
 export { goalOf, isReassigning, nodesOf, replicasOf } from './partition-image.ts'
@@ -61,7 +63,6 @@ export function drainedOf(metadata: Metadata): number[] {
 }
 
 const QUORUM_ID = METADATA_TOPIC_ID.toString('base64url')
-const NO_CONFIGS: ReadonlyMap<string, string> = new Map()
 
 /** The current state of the cluster. */
 export class Metadata {
@@ -79,8 +80,7 @@ export class Metadata {
   >()
   /** Called when a topic is added or removed, or when one of its partitions is added or changed. */
   readonly onTopicChange = new Subscribers<[name: string]>()
-  /** Settings by resource type, then by resource name. */
-  readonly #configs = new Map<number, Map<string, ReadonlyMap<string, string>>>()
+  readonly configs = new ResourceConfigs()
   readonly clientQuotas = new ClientQuotas()
   readonly credentials = new Credentials()
   readonly acls = new Acls()
@@ -224,12 +224,12 @@ export class Metadata {
 
   /** Returns the settings of a resource. The map is empty if the resource has none. */
   configsOf(resourceType: number, resourceName: string): ReadonlyMap<string, string> {
-    return this.#configs.get(resourceType)?.get(resourceName) ?? NO_CONFIGS
+    return this.configs.of(resourceType, resourceName).value
   }
 
   /** Returns the names of all resources of a type that have settings. */
   resourcesOf(resourceType: number): Iterable<string> {
-    return this.#configs.get(resourceType)?.keys() ?? []
+    return this.configs.namesOf(resourceType)
   }
 
   /** Applies the changes of one batch, in order. */
@@ -260,7 +260,7 @@ export class Metadata {
         this.clusterUuid = change.uuid
         return
       case 'config':
-        this.#replayConfigs(change.resourceType, change.resourceName, change.value)
+        this.configs.replay(change)
         return
       case 'producerIds':
         this.#nextProducerId = change.nextProducerId
@@ -319,17 +319,6 @@ export class Metadata {
       case 'storeLogin':
         this.storeAccess.replaySwitch(change.isEnabled)
     }
-  }
-
-  #replayConfigs(
-    resourceType: number,
-    resourceName: string,
-    configs: ReadonlyMap<string, string> | null,
-  ): void {
-    const resources = this.#configs.get(resourceType) ?? new Map<string, ReadonlyMap<string, string>>()
-    this.#configs.set(resourceType, resources)
-    if (configs && configs.size > 0) resources.set(resourceName, configs)
-    else resources.delete(resourceName)
   }
 
   /**

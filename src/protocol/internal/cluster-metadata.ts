@@ -184,7 +184,11 @@ export const ConfigMetadataKey = message('ConfigMetadataKey', {
 export const ConfigMetadataValue = message('ConfigMetadataValue', {
   versions: [0, 0],
   flexibleSince: 0,
-  fields: { configs: arrayOf({ name: string, value: string }) },
+  fields: {
+    configs: arrayOf({ name: string, value: string }),
+    owner: string.nullable().default(null).tagged(0),
+    runAs: struct({ user: string, host: string, hasPassword: bool }).nullable().default(null).tagged(1),
+  },
 })
 
 export const ProducerIdsMetadataKey = message('ProducerIdsMetadataKey', {

@@ -1,0 +1,49 @@
+/**
+ * Divides a limit on stored state among the users who own that state. The unit is the caller's: mostly
+ * estimated bytes.
+ *
+ * An owner may hold four times as much as stays free (a dynamic threshold; Choudhury and Hahne, 1998). So one
+ * user gets 80% at most, the next one 80% of the rest, and no operator has to size a quota for each user.
+ *
+ * Invariants:
+ * - Only growth is refused. State above the limit can be loaded, shrunk and deleted.
+ * - `used` is the sum of all calls of `add`. An owner who holds nothing takes no memory here.
+ */
+
+/** A user's name. Undefined for clients without a login, and for state whose creator is unknown. */
+export type Owner = string | undefined
+
+const HELD_PER_FREE = 4
+
+export class OwnerQuota {
+  readonly #held = new Map<string, number>()
+  #used = 0
+
+  get used(): number {
+    return this.#used
+  }
+
+  heldBy(owner: Owner): number {
+    return owner === undefined ? 0 : (this.#held.get(owner) ?? 0)
+  }
+
+  /** Returns whether an owner's state may grow. State without an owner is bound only by the limit itself. */
+  allows(owner: Owner, growth: number, limit: number): boolean {
+    if (growth <= 0) return true
+    return isFairShare(owner === undefined ? 0 : this.heldBy(owner) + growth, limit - this.#used - growth)
+  }
+
+  /** Records that an owner's state has grown, or has shrunk if `amount` is negative. */
+  add(owner: Owner, amount: number): void {
+    this.#used += amount
+    if (owner === undefined || amount === 0) return
+    const held = this.heldBy(owner) + amount
+    if (held === 0) this.#held.delete(owner)
+    else this.#held.set(owner, held)
+  }
+}
+
+/** The rule of `OwnerQuota`, for a caller that counts by itself. Both amounts are those after the growth. */
+export function isFairShare(held: number, free: number): boolean {
+  return Math.floor(held / HELD_PER_FREE) <= free
+}
