@@ -1,9 +1,9 @@
 /** The screens before the first page: the login, and the wait for a broker that does not answer yet. */
 import type { ComponentChildren } from 'preact'
 import { useEffect } from 'preact/hooks'
-import { type ApiError, changes, request, token } from './data/api.ts'
+import { type ApiError, changes, request, storeToken, token } from './data/api.ts'
 import { useAction, useQuery } from './data/hooks.ts'
-import { Field } from './parts/forms.tsx'
+import { Field, toast } from './parts/forms.tsx'
 import { Card, Loaded, Notice, Problem } from './parts/layout.tsx'
 
 const RETRY_MS = 1_000
@@ -11,9 +11,21 @@ const RETRY_MS = 1_000
 export const logo = document.querySelector<HTMLLinkElement>('link[rel=icon]')!.href
 
 /** Begins again with another token. Loading the page anew keeps the view, and forgets all data. */
-export function restartWith(newToken: string | null): void {
+function restartWith(newToken: string | null): void {
   token.value = newToken
   location.reload()
+}
+
+/** Revokes the tab's token for the store, and with `all` its session too. A failure keeps them for a retry. */
+export async function logOut(scope: 'store' | 'all'): Promise<void> {
+  try {
+    if (storeToken.value !== null) await request('POST /keys/logout', {})
+    storeToken.value = null
+    if (scope === 'store') changes.value++
+    else await request('POST /logout', {}).then(() => restartWith(null))
+  } catch (error) {
+    toast(`The logout has failed: ${(error as Error).message}. Try again, or close this tab.`, 'bad')
+  }
 }
 
 export function Login({ hasExpired }: { hasExpired: boolean }) {

@@ -8,7 +8,7 @@ import { session } from './data/session.ts'
 import { useStore } from './data/store.ts'
 import { theme, toggleTheme } from './data/theme.ts'
 import { href, useView } from './data/view.ts'
-import { Login, logo, restartWith, Waiting } from './entrance.tsx'
+import { Login, logOut, logo, Waiting } from './entrance.tsx'
 import { PAGES, type PageDefinition } from './pages/index.ts'
 import { FaultBanner } from './parts/fault-banner.tsx'
 import { Toasts } from './parts/forms.tsx'
@@ -120,7 +120,7 @@ function Menu({ current }: { current: string }) {
             class="quiet"
             aria-label="Log out"
             title="Log out"
-            onClick={() => restartWith(null)}
+            onClick={() => logOut('all')}
           >
             <Icon name="leave" />
           </button>

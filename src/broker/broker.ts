@@ -67,6 +67,7 @@ import { KeyCounter } from './key-counter.ts'
 import { KeyValueStore } from './kv/key-value-store.ts'
 import { clusterIdOf, isCordoned, openDirectories, openFolders } from './log-directories.ts'
 import { createFirstUsers } from './logins/first-users.ts'
+import { openSignedLogins } from './logins/login-recorder.ts'
 import { Logins } from './logins/logins.ts'
 import { registerBrokerMetrics } from './metrics/broker-metrics.ts'
 import { RebalanceTimes } from './metrics/group-metrics.ts'
@@ -374,6 +375,7 @@ async function openCluster(start: Start, { folders, directories, producers, time
   const ignored = new IgnoredSettings(logger)
   const topicCreation = new TopicCreation(cluster, settings, ignored, askAsBroker)
   const passwords = passwordsOf(start, metadata)
+  const signedLogins = openSignedLogins(cluster, start)
   const authorizer = openAuthorizer(config, metadata.acls, logger, clock)
   return {
     cluster,
@@ -384,6 +386,7 @@ async function openCluster(start: Start, { folders, directories, producers, time
     ignored,
     topicCreation,
     passwords,
+    signedLogins,
     askAsBroker,
   }
 }
@@ -412,12 +415,12 @@ function openGroups(
 function openStateMachines(
   start: Start,
   { directories }: OpenStorage,
-  { cluster, housekeeping: { space }, passwords }: OpenCluster,
+  { cluster, housekeeping: { space }, passwords, signedLogins }: OpenCluster,
   internalTopics: InternalTopics,
 ) {
   const { config, clock, random, logger, limitHits, stops } = start
   const shared = { config, clock, random, logger, limitHits, cluster, internalTopics }
-  const store = new KeyValueStore({ ...shared, directories, space, passwords })
+  const store = new KeyValueStore({ ...shared, directories, space, passwords, signedLogins })
   stops.push(() => store.close())
   start.backups!.store = store
   const refusesAppends = ({ log }: Partition) => {
@@ -434,7 +437,16 @@ function openStateMachines(
 function contextOf(
   start: Start,
   { directories }: OpenStorage,
-  { cluster, authorizer, settings, housekeeping, ignored, topicCreation, passwords }: OpenCluster,
+  {
+    cluster,
+    authorizer,
+    settings,
+    housekeeping,
+    ignored,
+    topicCreation,
+    passwords,
+    signedLogins,
+  }: OpenCluster,
   owners: OpenGroups & OpenStateMachines,
 ): BrokerContext {
   const { config, certificates, clock, random, logger, limitHits, stops } = start
@@ -455,6 +467,7 @@ function contextOf(
     apis: () => advertisedApis(handlers, context),
     cluster,
     passwords,
+    signedLogins,
     authorizer,
     tokens,
     directories,

@@ -18,6 +18,7 @@ import type { ApiVersion } from '../protocol/messages/api-versions.ts'
 import type { AnyApi } from '../protocol/schema.ts'
 import type { Authorizer } from '../security/authorizer.ts'
 import type { PasswordLogins } from '../security/password-logins.ts'
+import type { SignedLogins } from '../security/signed-login.ts'
 import type { Cleaner } from '../storage/directory/cleaner.ts'
 import type { LogDirectory } from '../storage/directory/log-directory.ts'
 import type { Certificates } from './certificates/certificates.ts'
@@ -61,6 +62,7 @@ export interface BrokerContext {
   readonly tokens: TokenIssuer
   /** Checks the passwords of clients that log in over HTTP or to the key-value store. */
   readonly passwords: PasswordLogins
+  readonly signedLogins: SignedLogins
   readonly directories: readonly LogDirectory[]
   readonly space: DiskSpace
   readonly cleaner: Pick<Cleaner, 'collectors' | 'wake'>
@@ -139,6 +141,7 @@ export interface LoginResponse {
 export interface LoginDialog {
   /** Whether the client has logged in with a delegation token. */
   readonly isByToken: boolean
+  readonly userId?: string | undefined
   /** Begins a login with a mechanism. */
   handshake(mechanism: string, version: number): Promise<HandshakeResponse>
   /** Takes in a message of the login. */
@@ -154,6 +157,8 @@ export interface Session {
   readonly clientHost: string
   /** The user whose quotas apply to this client. */
   readonly user: string
+  /** The id of the user, if the client has proved a password that the cluster stores. */
+  readonly userId?: string | undefined
   /** How clients log in. Missing if the listener has no logins. */
   readonly login?: LoginDialog | undefined
   readonly clientPort: number

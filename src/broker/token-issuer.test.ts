@@ -80,9 +80,15 @@ test('nobody can log in with an expired token, and the controller removes it', a
 test('a cluster has at most 10,000 tokens', async () => {
   const { issuer, cluster } = openIssuer()
   const times = { issuedAt: 0, expiresAt: 1, endsAt: 1 }
-  for (let i = 1; i < 10_000; i++) cluster.metadata.tokens.replay(String(i), { ...people, ...times })
+  for (let i = 1; i < 10_000; i++)
+    cluster.metadata.tokens.replay(String(i), {
+      owner: `User:${i}`,
+      requester: `User:${i}`,
+      renewers: [],
+      ...times,
+    })
   await issuer.create(people, -1)
-  await expect(issuer.create(people, -1)).rejects.toThrow('there are 10000 tokens already')
+  await expect(issuer.create(people, -1)).rejects.toThrow('a cluster may have 10000 delegation tokens')
 })
 
 test('without a key there are no tokens', async () => {
@@ -93,4 +99,21 @@ test('without a key there are no tokens', async () => {
   expect(() => issuer.list()).toThrow(refusal)
   expect(await issuer.findAccount('', ScramMechanism.SHA_256)).toBeUndefined()
   expect(clock.timers).toBe(0)
+})
+
+test('tokens are limited in bytes: each one, those of an owner or a requester, and all together', async () => {
+  const { issuer, cluster, clock } = openIssuer()
+  const huge = { ...people, renewers: Array(100).fill('x'.repeat(32_000)) }
+  await expect(issuer.create(huge, -1)).rejects.toMatchObject({ error: 'POLICY_VIOLATION' })
+  const create = (owner: string, requester = owner) =>
+    issuer.create({ owner, requester, renewers: ['x'.repeat(15_700)] }, -1)
+  for (let i = 0; i < 64; i++) await create('User:a', 'User:b')
+  await expect(create('User:a', 'User:c')).rejects.toThrow('the delegation tokens of User:a')
+  await expect(create('User:c', 'User:b')).rejects.toThrow('the delegation tokens of User:b')
+  await Promise.allSettled(Array.from({ length: 1_000 }, (_, i) => create(`User:${i}`)))
+  await expect(create('User:c')).rejects.toThrow('a cluster may have')
+  // Expired tokens make room before their periodic removal.
+  await clock.advance(1_000)
+  await create('User:a')
+  expect(cluster.metadata.tokens.count).toBe(1)
 })

@@ -34,8 +34,6 @@ export interface IssuedToken {
   readonly secret: Buffer
 }
 
-/** Maximum number of tokens in a cluster. */
-const TOKENS_MAX = 10_000
 const ID_BYTES = 16
 const USER_PREFIX = 'User:'
 
@@ -69,14 +67,25 @@ export class TokenIssuer {
   async create(
     people: Pick<DelegationToken, 'owner' | 'requester' | 'renewers'>,
     lifetimeMs: number,
+    requesterId?: string,
   ): Promise<IssuedToken> {
     const secrets = this.#requireSecrets()
-    const { cluster, clock, random } = this.#options
+    const { cluster, clock, random, logger } = this.#options
     const tokenId = newTokenId(random)
     const token = newToken(people, lifetimeMs, this.#times, clock.wall())
+    const { tokens, credentials } = cluster.metadata
+    const user = people.requester.slice(USER_PREFIX.length)
+    if (tokens.limitExceededBy(token)) await this.#removeExpired()
     await cluster.admin.changeAccess(() => {
-      if (cluster.metadata.tokens.count >= TOKENS_MAX)
-        throw new KafkaError('POLICY_VIOLATION', `there are ${TOKENS_MAX} tokens already, which is the limit`)
+      // The user may have been deleted while this change has waited for its turn.
+      if (credentials.isDeleted({ user, userId: requesterId }))
+        throw new KafkaError('DELEGATION_TOKEN_AUTHORIZATION_FAILED')
+      const limit = tokens.limitExceededBy(token)
+      if (limit) {
+        // The response has no field for a message.
+        logger.limited('token-refused', { event: 'token-refused', user }, limit)
+        throw new KafkaError('POLICY_VIOLATION', limit)
+      }
       return { changes: [{ type: 'delegationToken', tokenId, value: token }], result: undefined }
     })
     this.#log('a delegation token was created', people.requester, tokenId, token)

@@ -6,6 +6,7 @@
  * metadata as it is after all earlier changes, and resolves when its change is durable and applied.
  */
 
+import type { Random } from '../base/random.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import {
   type AlteredQuota,
@@ -14,8 +15,9 @@ import {
 } from './controller/client-quota-alteration.ts'
 import type { Charge, Controller, NewTopic, Placement, ReplicaPlace } from './controller/controller.ts'
 import { raiseLevel } from './controller/level-change.ts'
+import { completeUserChanges } from './controller/user-lifecycle.ts'
 import type { ChangeMetadata } from './leadership/assignments.ts'
-import { type AccessChange, withKeysOfDeleted } from './metadata/access-records.ts'
+import type { AccessChange } from './metadata/access-records.ts'
 import { FeatureLevel } from './metadata/feature-level.ts'
 import type { Metadata, TopicImage } from './metadata/metadata.ts'
 import type { MetadataChange } from './metadata/metadata-records.ts'
@@ -26,6 +28,7 @@ export interface ClusterAdminOptions {
   metadata: Metadata
   controller: Controller
   producerIds: ProducerIds
+  random: Random
   /** Resolves when all nodes that can be reached know the change. */
   change: ChangeMetadata
   /** Returns the nodes that can get replicas. */
@@ -132,7 +135,7 @@ export class ClusterAdmin {
     return this.#change(() => {
       this.#metadata.requireLevel(FeatureLevel.ACCESS_RULES)
       const { changes, result } = decide()
-      return { changes: withKeysOfDeleted(changes, this.#metadata.accessKeys), result }
+      return { changes: completeUserChanges(changes, this.#metadata, this.#options.random), result }
     })
   }
 

@@ -129,6 +129,7 @@ export class Cluster {
       metadata,
       controller,
       producerIds: this.#producerIds,
+      random: options.random.fork('users'),
       change: decide => this.#change(decide),
       placement: () => this.#placement(),
       placementOf: topic => this.assignments.placementOf(topic),

@@ -29,6 +29,8 @@ export interface AuthorizerSettings {
 /** The client that wants to do something. */
 export interface Principal {
   readonly user: string
+  /** The id of a user whom the cluster stores. Keep it with the name: the principal ends with that user. */
+  readonly userId?: string | undefined
   /** The client's address. It may begin with a slash, as in Kafka's responses. */
   readonly host: string
 }

@@ -19,6 +19,8 @@ export interface ScramCredential {
   readonly storedKey: Buffer
   readonly serverKey: Buffer
   readonly iterations: number
+  /** See `Credentials.idOf`. The controller fills it in. */
+  readonly userId?: string
 }
 
 /**
@@ -61,6 +63,20 @@ export class Credentials {
   }
 
   /**
+   * Returns the id that tells a user from earlier and later ones with the same name. A new password keeps it.
+   * It is empty for a user from an import or an earlier build, and undefined if there is no such user.
+   */
+  idOf(user: string): string | undefined {
+    const credentials = this.#users.get(user)
+    return credentials && (credentials.values().next().value!.userId ?? '')
+  }
+
+  /** Returns whether a user has been deleted since it had this id, even if its name is in use again. */
+  isDeleted({ user, userId }: { user: string; userId?: string | undefined }): boolean {
+    return userId !== undefined && this.idOf(user) !== userId
+  }
+
+  /**
    * Returns the credential with which a client's proof is compared if the user does not exist. It looks like
    * those of the other users.
    */
@@ -81,6 +97,8 @@ export class Credentials {
       this.#decoySecret = credential?.storedKey
       return
     }
+    // Compaction may have removed the deletion between two users with one name.
+    if (credential && this.idOf(user) !== (credential.userId ?? '')) this.#users.delete(user)
     const credentials = this.#users.get(user) ?? new Map<number, ScramCredential>()
     credentials.delete(mechanism)
     if (credential) {

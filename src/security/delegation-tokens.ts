@@ -1,5 +1,7 @@
 /**
  * Holds the delegation tokens of the cluster's metadata (KIP-48). With a token, a program acts as its owner.
+ *
+ * Every user may create tokens, and every broker keeps all of them in memory. So they are limited in bytes.
  */
 
 export interface DelegationToken {
@@ -14,8 +16,16 @@ export interface DelegationToken {
   readonly endsAt: number
 }
 
+const TOKENS_MAX = 10_000
+const BYTES_MAX = { token: 16 << 10, user: 1 << 20, cluster: 16 << 20 } as const
+/** The memory that a token and each of its principals take besides the names. */
+const OVERHEAD_BYTES = { token: 512, principal: 32 } as const
+
 export class DelegationTokens {
   readonly #tokens = new Map<string, DelegationToken>()
+  /** The size of the tokens that each principal owns or has requested. */
+  readonly #bytesByUser = new Map<string, number>()
+  #bytes = 0
 
   get all(): Iterable<[tokenId: string, token: DelegationToken]> {
     return this.#tokens
@@ -29,8 +39,46 @@ export class DelegationTokens {
     return this.#tokens.get(tokenId)
   }
 
-  replay(tokenId: string, token: DelegationToken | null): void {
-    if (token) this.#tokens.set(tokenId, token)
-    else this.#tokens.delete(tokenId)
+  /** Describes the limit that a new token would exceed. Returns undefined if there is room for it. */
+  limitExceededBy(token: DelegationToken): string | undefined {
+    const bytes = sizeOf(token)
+    if (bytes > BYTES_MAX.token)
+      return `a delegation token may have ${BYTES_MAX.token} bytes: name fewer renewers`
+    const remedy = 'expire those that are not needed'
+    for (const principal of holdersOf(token))
+      if ((this.#bytesByUser.get(principal) ?? 0) + bytes > BYTES_MAX.user)
+        return `the delegation tokens of ${principal} may have ${BYTES_MAX.user} bytes: ${remedy}`
+    if (this.count >= TOKENS_MAX || this.#bytes + bytes > BYTES_MAX.cluster)
+      return `a cluster may have ${TOKENS_MAX} delegation tokens with ${BYTES_MAX.cluster} bytes: ${remedy}`
+    return undefined
   }
+
+  replay(tokenId: string, token: DelegationToken | null): void {
+    const before = this.#tokens.get(tokenId)
+    if (before) this.#charge(before, -sizeOf(before))
+    if (token) {
+      this.#charge(token, sizeOf(token))
+      this.#tokens.set(tokenId, token)
+    } else this.#tokens.delete(tokenId)
+  }
+
+  #charge(token: DelegationToken, bytes: number): void {
+    this.#bytes += bytes
+    for (const principal of holdersOf(token)) {
+      const total = (this.#bytesByUser.get(principal) ?? 0) + bytes
+      if (total > 0) this.#bytesByUser.set(principal, total)
+      else this.#bytesByUser.delete(principal)
+    }
+  }
+}
+
+function holdersOf({ owner, requester }: DelegationToken): Set<string> {
+  return new Set([owner, requester])
+}
+
+function sizeOf({ owner, requester, renewers }: DelegationToken): number {
+  let bytes = OVERHEAD_BYTES.token
+  for (const name of [owner, requester, ...renewers])
+    bytes += OVERHEAD_BYTES.principal + Buffer.byteLength(name)
+  return bytes
 }

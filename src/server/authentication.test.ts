@@ -47,6 +47,7 @@ test.each([
       settings: new SettingsInForce(config, metadata),
       logger: silentLogger,
       passwords,
+      cluster: { metadata },
     }
     const authenticated = authenticateAsListener(
       { clientHost, header: () => undefined },

@@ -31,7 +31,9 @@ export interface LoginSettings {
 
 export interface Authenticator extends Pick<Broker, 'logins'> {
   readonly jaas: Pick<JaasCredentials, 'find'>
-  readonly context: Pick<BrokerContext, 'config' | 'logger' | 'passwords' | 'settings'>
+  readonly context: Pick<BrokerContext, 'config' | 'logger' | 'passwords' | 'settings'> & {
+    readonly cluster: Pick<BrokerContext['cluster'], 'metadata'>
+  }
 }
 
 const CHALLENGE = { 'www-authenticate': 'Basic realm="loggerhead", charset="UTF-8"' }
@@ -100,7 +102,9 @@ export async function authenticateAsListener(
     const login = requireBasic(request)
     const configured = await jaas.find(login.user, withPasswords)
     await requirePassword({ ...login, configured }, request, context)
-    return { user: login.user, host, proof: configured ? 'jaas' : 'password' }
+    if (configured) return { user: login.user, host, proof: 'jaas' }
+    const userId = context.cluster.metadata.credentials.idOf(login.user) ?? ''
+    return { user: login.user, userId, host, proof: 'password' }
   }
   if (withTokens.length === 0) {
     const remedy =
@@ -138,10 +142,10 @@ function userOfCertificate(
 
 /** Returns whether `authenticateAsListener` could return a caller again, as far as this broker can tell. */
 export function canLogIn(
-  { user, host, proof }: Pick<Caller, 'user' | 'host'> & Partial<Caller>,
-  { context, jaas }: Authenticator & { context: Pick<BrokerContext, 'cluster'> },
+  { user, userId = '', host, proof }: Pick<Caller, 'user' | 'host'> & Partial<Caller>,
+  { context, jaas }: Authenticator,
 ): boolean {
-  if (proof === 'password') return context.cluster.metadata.credentials.credentialsOf(user) !== undefined
+  if (proof === 'password') return !context.cluster.metadata.credentials.isDeleted({ user, userId })
   if (proof === 'jaas') return jaas.find(user, listenersOf(host, context).withPasswords) !== undefined
   return proof !== 'none' || listenersOf(host, context).isOpen
 }

@@ -1,6 +1,6 @@
 /**
  * Gives the users in `sasl.jaas.config` credentials like those that the cluster stores. Their passwords are
- * then checked with the same limits on guessing, and can sign the token of a session.
+ * then checked with the same limits on guessing, and the token of a session ends with them.
  *
  * Invariant: brokers of one cluster with the same password derive the same credential.
  */

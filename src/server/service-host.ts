@@ -64,6 +64,7 @@ export function serviceHostOf(
     noteLimit: setting => context.limitHits.note<string>(setting),
     authenticate: (request, via) => authenticateAsListener(request, authenticator, via ?? port?.name),
     canLogIn: caller => canLogIn(caller, authenticator),
+    userIdOf: user => context.cluster.metadata.credentials.idOf(user),
     sessions: sessionsOf(name, authenticator),
     get needsLogin() {
       return needsLogin(context)
@@ -100,11 +101,14 @@ export function serviceHostOf(
 type Rights = 'authorize' | 'allows' | 'authorizeBlobLog' | 'accessKeys' | 'hasListenerFor'
 
 function rightsOf({ context }: Broker): Pick<ServiceHost, Rights> {
+  // A request or a stream may outlast its user, whose ACLs remain.
+  const { credentials } = context.cluster.metadata
   const check = (
     principal: Principal,
     { operation, resource, isOnBlobLog }: RequiredRight,
     isQuiet: boolean,
   ) => {
+    if (credentials.isDeleted(principal)) return false
     const asking = askingOf(context, principal)
     if (isOnBlobLog) return isGrantedByRules(asking, operation, resource.name, isQuiet)
     return (isQuiet ? isAllowed : isGranted)(asking, operation, resource.type, resource.name)
@@ -112,7 +116,8 @@ function rightsOf({ context }: Broker): Pick<ServiceHost, Rights> {
   return {
     authorize: (principal, right) => check(principal, right, false),
     allows: (principal, right) => check(principal, right, true),
-    authorizeBlobLog: (principal, ...rest) => isGrantedByRules(askingOf(context, principal), ...rest),
+    authorizeBlobLog: (principal, ...rest) =>
+      !credentials.isDeleted(principal) && isGrantedByRules(askingOf(context, principal), ...rest),
     accessKeys: {
       areNeeded: () => context.cluster.metadata.accessKeys.size > 0 || isProtected(context),
       areFree: () => !isProtected(context),

@@ -2,8 +2,8 @@
  * Lets the users of a page log in once, with a token in place of their password. No broker stores a session;
  * see `security/signed-login`.
  *
- * A ticket is such a token for one subject, with its lifetime in front. The cluster's secret signs the
- * tickets of users without a password.
+ * A ticket is such a token for one subject, with its lifetime in front. Users without a password get tickets
+ * too.
  *
  * Invariant: a token counts only where its password would count now.
  */
@@ -11,7 +11,7 @@ import { HttpError } from '../base/http/http.ts'
 import { ANONYMOUS, type BrokerContext } from '../broker/context.ts'
 import type { Principal } from '../security/authorizer.ts'
 import { findCredential } from '../security/password-logins.ts'
-import { readLogin, signLogin } from '../security/signed-login.ts'
+import { readLogin } from '../security/signed-login.ts'
 import { json } from '../services/router.ts'
 import type { Sessions } from '../services/service.ts'
 import {
@@ -22,11 +22,9 @@ import {
   requirePassword,
 } from './authentication.ts'
 
-const SECRET = 'loggerhead.cluster.secret'
-const NO_KEYS = { salt: Buffer.alloc(0), serverKey: Buffer.alloc(0), iterations: 0 }
-
 export function sessionsOf(service: string, broker: Authenticator & { context: BrokerContext }): Sessions {
   const { context, jaas } = broker
+  const { signedLogins } = context
   const purpose = `session of the service ${service}`
 
   async function accountOf(user: string, clientHost: string) {
@@ -34,40 +32,32 @@ export function sessionsOf(service: string, broker: Authenticator & { context: B
     if (withPasswords.length === 0) return undefined
     const configured = await jaas.find(user, withPasswords)
     const credential = configured ?? findCredential(context.cluster.metadata.credentials, user)?.[1]
-    return { configured, signer: credential && { purpose, credential, nowMs: context.clock.wall() } }
+    return { configured, scope: credential && { purpose, credential } }
   }
 
-  async function ticketSigner({ user, host }: Principal, subject: string, lifetimeMs: number) {
+  async function ticketScope({ user, host }: Principal, subject: string, lifetimeMs: number) {
     const { withTokens, withCertificates } = listenersOf(host, context)
-    const secret = withTokens.length + withCertificates.length > 0 && context.config.value(SECRET)
-    const credential =
-      (await accountOf(user, host))?.signer?.credential ??
-      (secret && { ...NO_KEYS, storedKey: Buffer.from(secret) })
-    const nowMs = context.clock.wall()
-    return (
-      credential && {
-        purpose: `ticket of the service ${service} ${lifetimeMs} ${subject}`,
-        credential,
-        nowMs,
-      }
-    )
+    const credential = (await accountOf(user, host))?.scope?.credential
+    if (!credential && withTokens.length + withCertificates.length === 0) return undefined
+    return { purpose: `ticket of the service ${service} ${lifetimeMs} ${subject}`, credential }
   }
 
   return {
     async issueTicket(principal, subject, lifetimeMs) {
       if (listenersOf(principal.host, context).isOpen) return 'anonymous'
-      const signer = await ticketSigner(principal, subject, lifetimeMs)
-      if (signer) return `${lifetimeMs}.${signLogin(principal.user, signer)}`
-      const error = `a user without a password gets tickets only if ${SECRET} is set`
-      throw new HttpError(json(403, { error }))
+      const scope = await ticketScope(principal, subject, lifetimeMs)
+      if (scope && !context.cluster.metadata.credentials.isDeleted(principal))
+        return `${lifetimeMs}.${await signedLogins.sign(principal.user, scope)}`
+      throw new HttpError(json(403, { error: `the user ${principal.user} can no longer log in` }))
     },
 
     async redeemTicket(ticket, subject, host) {
       if (listenersOf(host, context).isOpen) return { user: ANONYMOUS, host }
       const [, lifetimeMs, token = ''] = /^(\d{1,10})\.(.*)$/.exec(ticket) ?? []
       const login = readLogin(token)
-      const signer = login && (await ticketSigner({ user: login.user, host }, subject, Number(lifetimeMs)))
-      if (login && signer && login.isValid(signer, Number(lifetimeMs))) return { user: login.user, host }
+      const scope = login && (await ticketScope({ user: login.user, host }, subject, Number(lifetimeMs)))
+      if (login && scope && signedLogins.verify(login, scope, Number(lifetimeMs)))
+        return { user: login.user, userId: scope.credential?.userId, host }
       // Without a challenge, a browser does not ask its user for a password.
       throw new HttpError(
         json(401, { error: `the ticket has expired, or is not for ${subject}: get a new one` }),
@@ -80,12 +70,18 @@ export function sessionsOf(service: string, broker: Authenticator & { context: B
     },
 
     async open({ user, password }, request) {
-      // If the password changes during its check, the old credential signs, and the token is worthless.
+      // If the password changes during its check, the token is bound to the old one, and is worthless.
       const account = await accountOf(user, request.clientHost)
       if (!account) throw new HttpError(json(403, { error: 'no listener takes a password from this client' }))
       await requirePassword({ user, password, configured: account.configured }, request, context)
-      if (!account.signer) throw new HttpError(json(401, { error: 'the user is new: log in again' }))
-      return signLogin(user, account.signer)
+      if (!account.scope) throw new HttpError(json(401, { error: 'the user is new: log in again' }))
+      return signedLogins.sign(user, account.scope)
+    },
+
+    async close(request) {
+      const login = readLogin(bearerTokenOf(request) ?? '')
+      const scope = login && (await accountOf(login.user, request.clientHost))?.scope
+      if (scope && signedLogins.verify(login, scope, Infinity)) await signedLogins.logOut(login, scope)
     },
 
     async authenticate(request, lifetimeMs) {
@@ -93,9 +89,15 @@ export function sessionsOf(service: string, broker: Authenticator & { context: B
       const login = readLogin(bearerTokenOf(request) ?? '')
       const account = login && (await accountOf(login.user, host))
       if (!login || !account) return authenticateAsListener(request, broker)
-      if (!account.signer || !login.isValid(account.signer, lifetimeMs))
+      const { scope, configured } = account
+      if (!scope || !signedLogins.verify(login, scope, lifetimeMs) || signedLogins.isLoggedOut(login, scope))
         throw new HttpError(json(401, { error: 'the session has ended: log in again' }))
-      return { user: login.user, host, proof: account.configured ? 'jaas' : 'password' }
+      return {
+        user: login.user,
+        userId: scope.credential.userId,
+        host,
+        proof: configured ? 'jaas' : 'password',
+      }
     },
   }
 }

@@ -201,6 +201,8 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
    * certificate, so it is true for them.
    */
   canLogIn(caller: Principal & Partial<Caller>): boolean
+  /** Returns `Principal.userId`, for a service that has just authenticated a user by its own means. */
+  userIdOf(user: string): string | undefined
   readonly sessions: Sessions
   /**
    * Returns whether the ACLs grant a right, and logs a refusal. `api/rights` names the rights.
@@ -296,11 +298,13 @@ export interface Sessions {
     login: { user: string; password: string },
     request: Pick<HttpRequest, 'header' | 'clientHost'>,
   ): Promise<string>
+  /** Revokes the token of a request on all brokers, if it has one. Rejects without a controller. */
+  close(request: Pick<HttpRequest, 'header' | 'clientHost'>): Promise<void>
   /** Like `ServiceHost.authenticate`, but also accepts such a token until it is `lifetimeMs` old. */
   authenticate(request: Pick<HttpRequest, 'header' | 'clientHost'>, lifetimeMs: number): Promise<Caller>
   /**
    * Returns a token that a caller may pass on, and that proves its name for one subject only. It ends with
-   * the user's password. Throws an `HttpError` with status 403 if the brokers share no secret to sign it.
+   * the user's password.
    */
   issueTicket(principal: Principal, subject: string, lifetimeMs: number): Promise<string>
   /** Returns the principal for the holder of a ticket. Throws an `HttpError` with status 401. */

@@ -107,14 +107,14 @@ export const consoleMutants: readonly Mutant[] = [
   {
     breaks: 'a token of the store opens the console',
     file: TOKEN,
-    text: '{purpose}',
-    instead: "{''}",
+    text: '[text, purpose, ',
+    instead: '[text, ',
   },
   {
     breaks: 'a token of the console survives its password',
     file: TOKEN,
-    text: 'Buffer.concat([storedKey, serverKey])',
-    instead: 'Buffer.alloc(32)',
+    text: ", credential?.storedKey.toString('base64')]",
+    instead: ']',
   },
   {
     breaks: 'a token of the console counts where its password does not',

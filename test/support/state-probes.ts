@@ -86,7 +86,7 @@ export const PROBES: Record<(typeof STATE_KINDS)[number]['name'], Probe> = {
     find: async ({ admin }) => (await findQuotas(admin, [])).length > 0,
   },
   'users and passwords': {
-    sources: ['record SCRAM_CREDENTIAL'],
+    sources: ['record SCRAM_CREDENTIAL', 'record LOGOUTS'],
     create: ({ admin }) => setPassword(admin, 'ann', 'secret', new NodeRandom()),
     find: async ({ admin }) => (await listUsers(admin)).some(({ name }) => name === 'ann'),
   },
@@ -413,7 +413,13 @@ export const PROBES: Record<(typeof STATE_KINDS)[number]['name'], Probe> = {
     },
   },
   'members, id, feature level and certificates of the cluster': {
-    sources: ['record BROKER', 'record FEATURE_LEVEL', 'record CLUSTER_UUID', 'record CERTIFICATE'],
+    sources: [
+      'record BROKER',
+      'record FEATURE_LEVEL',
+      'record CLUSTER_UUID',
+      'record CERTIFICATE',
+      'record LOGIN_KEYS',
+    ],
     create: async scene => Object.assign(scene.notes, await describeCluster(scene)),
     async find(scene) {
       const parts = Object.entries(await describeCluster(scene))

@@ -1,6 +1,7 @@
 /** The users of a key-value store without a cluster. Changes take effect at once. */
 import type { Clock } from '../../src/base/clock.ts'
 import { SeededRandom } from '../../src/base/random.ts'
+import { completeUserChanges } from '../../src/cluster/controller/user-lifecycle.ts'
 import type { AccessChange } from '../../src/cluster/metadata/access-records.ts'
 import { Metadata } from '../../src/cluster/metadata/metadata.ts'
 import { AccessCommand, decideAccess, type NewAccessCommand } from '../../src/kv/access/access-command.ts'
@@ -9,12 +10,14 @@ import { LoginTokens } from '../../src/kv/access/login-tokens.ts'
 import { decodeMessage, encodeMessage } from '../../src/protocol/protobuf/protobuf-message.ts'
 import { credentialFrom, ScramMechanism, saltPassword } from '../../src/security/credentials.ts'
 import { type LoginOrigin, PasswordLogins } from '../../src/security/password-logins.ts'
+import { signedLoginsOn } from './signed-logins.ts'
 
 export class MemoryAccounts implements Accounts {
   readonly metadata = new Metadata()
   readonly access = this.metadata.storeAccess
   readonly passwords: PasswordLogins
   readonly tokens: LoginTokens
+  readonly #random = new SeededRandom(2)
   needsLogin = false
   sharesKeys = false
   protectsUsers = false
@@ -31,11 +34,11 @@ export class MemoryAccounts implements Accounts {
       random: new SeededRandom(1),
       delayMs: () => 100,
     })
-    this.tokens = new LoginTokens(credentials, clock, lifetimeMs)
+    this.tokens = new LoginTokens(credentials, signedLoginsOn(this.metadata.logins, clock), clock, lifetimeMs)
   }
 
   get changes(): number {
-    return this.access.changes + this.metadata.credentials.changes
+    return this.access.changes + this.metadata.credentials.changes + this.metadata.logins.changes
   }
 
   get userNames(): readonly string[] {
@@ -50,8 +53,8 @@ export class MemoryAccounts implements Accounts {
     return this.superUsers.has(user)
   }
 
-  canLogIn(user: string): boolean {
-    return this.metadata.credentials.credentialsOf(user) !== undefined
+  idOf(user: string): string | undefined {
+    return this.metadata.credentials.idOf(user)
   }
 
   hasPassword(user: string, password: string, origin: LoginOrigin): Promise<boolean> {
@@ -78,7 +81,7 @@ export class MemoryAccounts implements Accounts {
     const hasSuperUsers = this.superUsers.size > 0
     const state = { access: this.access, credentials, hasSuperUsers, random: new SeededRandom(1) }
     const changes = decideAccess(decodeMessage(AccessCommand, encodeMessage(AccessCommand, command)), state)
-    this.metadata.replayAll(changes)
+    this.metadata.replayAll(completeUserChanges(changes, this.metadata, this.#random))
     return changes
   }
 

@@ -189,6 +189,10 @@ export class ClientConnection implements Session, WatchedConnection {
     this.#requests.bytesMax = this.#options.limits.requestBytesMax
   }
 
+  get userId(): string | undefined {
+    return this.login?.userId
+  }
+
   get pendingBytes(): number {
     return this.#connection.pendingBytes
   }

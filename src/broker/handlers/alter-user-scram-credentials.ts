@@ -24,9 +24,12 @@ export const alterUserScramCredentials = handler(AlterUserScramCredentials, {
           'CLUSTER_AUTHORIZATION_FAILED',
           'the key-value store has logins, so log in first',
         )
-      const altered = await cluster.admin.changeAccess(() =>
-        alterCredentials(cluster.metadata.credentials, request, random),
-      )
+      const altered = await cluster.admin.changeAccess(() => {
+        const { credentials } = cluster.metadata
+        // A request that has waited behind its user's deletion must not undo it.
+        if (credentials.isDeleted(session)) throw new KafkaError('CLUSTER_AUTHORIZATION_FAILED')
+        return alterCredentials(credentials, request, random)
+      })
       for (const { user } of altered.filter(({ error }) => !error)) {
         const fields = { event: 'user-changed', user, by: session.user, client: session.clientHost }
         logger.info(fields, 'the password of a user was set or deleted')

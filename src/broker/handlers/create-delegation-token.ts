@@ -67,7 +67,11 @@ function createToken(
   if ([splitPrincipal(owner)[0], ...renewers.map(one => one.principalType)].some(type => type !== USER_TYPE))
     throw new KafkaError('INVALID_PRINCIPAL_TYPE')
   const names = renewers.map(renewer => `${USER_TYPE}:${renewer.principalName}`)
-  return context.broker.tokens.create({ owner, requester, renewers: names }, maxLifetimeMs)
+  return context.broker.tokens.create(
+    { owner, requester, renewers: names },
+    maxLifetimeMs,
+    context.session.userId,
+  )
 }
 
 function ownerOf(

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
+import { signedLoginsOn } from '../../../test/support/signed-logins.ts'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
 import { callStore } from '../../../test/support/store-calls.ts'
 import { type LogFields, silentLogger } from '../../base/logger.ts'
@@ -8,6 +9,7 @@ import type { Cluster } from '../../cluster/cluster.ts'
 import { Metadata } from '../../cluster/metadata/metadata.ts'
 import { RangeRequest, RangeResponse } from '../../kv/messages.ts'
 import { bytes, message, type ProtobufFields, string } from '../../protocol/protobuf/protobuf-message.ts'
+import { LoginRecords } from '../../security/login-records.ts'
 import { PasswordLogins } from '../../security/password-logins.ts'
 import { loadConfig } from '../settings/load.ts'
 import { StoreAccounts } from './store-accounts.ts'
@@ -61,6 +63,7 @@ test('the log has the address from which a login has failed', async () => {
   const accounts = new StoreAccounts({
     ...{ config: loadConfig({}), cluster: { metadata } as Cluster, clock, random },
     logger: { ...silentLogger, limited: (_, fields) => void lines.push(fields) },
+    signedLogins: signedLoginsOn(new LoginRecords(), clock),
     passwords: new PasswordLogins({ credentials, clock, random, delayMs: () => 100 }),
   })
   const login = `Basic ${Buffer.from('alice:guess').toString('base64')}`

@@ -25,6 +25,7 @@ import { decodeMessage, encodeMessage, string } from '../../protocol/protobuf/pr
 import { credentialFrom, ScramMechanism, saltPassword } from '../../security/credentials.ts'
 import { TooManyLoginsError } from '../../security/login-throttle.ts'
 import type { LoginOrigin, PasswordLogins } from '../../security/password-logins.ts'
+import type { SignedLogins } from '../../security/signed-login.ts'
 import type { StoreAccess } from '../../security/store-access.ts'
 import { superUsersOf } from '../access-rules.ts'
 import type { Config } from '../settings/load.ts'
@@ -36,6 +37,7 @@ export interface StoreAccountsOptions {
   readonly random: Random
   readonly logger: Logger
   readonly passwords: PasswordLogins
+  readonly signedLogins: SignedLogins
 }
 
 /** The answer of the controller. Without an error, the change has taken effect. */
@@ -60,6 +62,7 @@ export class StoreAccounts implements Accounts {
     const hasRules = config.value('authorizer.class.name') !== ''
     this.tokens = new LoginTokens(
       cluster.metadata.credentials,
+      options.signedLogins,
       clock,
       config.value('loggerhead.kv.token.lifetime.ms'),
     )
@@ -80,7 +83,8 @@ export class StoreAccounts implements Accounts {
   }
 
   get changes(): number {
-    return this.access.changes + this.#options.cluster.metadata.credentials.changes
+    const { credentials, logins } = this.#options.cluster.metadata
+    return this.access.changes + credentials.changes + logins.changes
   }
 
   get userNames(): readonly string[] {
@@ -99,8 +103,8 @@ export class StoreAccounts implements Accounts {
     return this.#superUsers.has(`User:${user}`)
   }
 
-  canLogIn(user: string): boolean {
-    return this.#options.cluster.metadata.credentials.credentialsOf(user) !== undefined
+  idOf(user: string): string | undefined {
+    return this.#options.cluster.metadata.credentials.idOf(user)
   }
 
   async hasPassword(user: string, password: string, origin: LoginOrigin): Promise<boolean> {

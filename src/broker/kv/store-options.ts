@@ -4,6 +4,7 @@ import type { Logger } from '../../base/logger.ts'
 import type { Random } from '../../base/random.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { PasswordLogins } from '../../security/password-logins.ts'
+import type { SignedLogins } from '../../security/signed-login.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { DiskSpace } from '../disk-space.ts'
 import type { InternalTopics } from '../internal-topics/internal-topics.ts'
@@ -21,4 +22,5 @@ export interface KeyValueStoreOptions {
   limitHits: LimitHits
   space: DiskSpace
   passwords: PasswordLogins
+  signedLogins: SignedLogins
 }

@@ -64,12 +64,20 @@ export async function createAccessKey(caller: Caller, user: string): Promise<Iss
   await cluster.admin.changeAccess(() => {
     cluster.metadata.requireLevel(FeatureLevel.OBJECTS)
     // The user may have been deleted while this change has waited for its turn.
+    if (cluster.metadata.credentials.isDeleted(caller.session))
+      throw new KafkaError('CLUSTER_AUTHORIZATION_FAILED')
     requireRight()
     const own = [...accessKeys.values()].filter(one => one.user === user)
     if (accessKeys.size >= KEYS_MAX || own.length >= USER_KEYS_MAX) throw new KafkaError('POLICY_VIOLATION')
     return { changes: [{ type: 'accessKey', accessKeyId: id, value: key }], result: undefined }
   })
   log(caller, 'an access key was created', id, key)
+  if (key.seed)
+    caller.broker.logger.limited(
+      'access-key-seed',
+      { event: 'access-key-in-metadata', accessKeyId: id },
+      `a backup reveals the secret of this access key: to prevent that, set ${SETTING} on all nodes, and replace the key`,
+    )
   return { ...asToken(id, key), secret: Buffer.from(secret) }
 }
 

@@ -113,6 +113,10 @@ export class LoginGate implements LoginDialog, RequestDispatcher {
     this.#options = options
   }
 
+  get userId(): string | undefined {
+    return this.#session?.login.userId
+  }
+
   get isByToken(): boolean {
     return this.#session?.login.isByToken === true
   }

@@ -69,7 +69,7 @@ function plainCheck({ config, credentials }: MechanismParts, listener: string): 
  */
 function loginOf(credentials: Credentials, user: string): Login {
   const own = credentials.credentialsOf(user)
-  return { user, isRevoked: () => credentials.credentialsOf(user) !== own }
+  return { user, userId: credentials.idOf(user), isRevoked: () => credentials.credentialsOf(user) !== own }
 }
 
 /** Compares two passwords in a time that does not depend on where they differ, nor on their lengths. */

@@ -11,7 +11,10 @@ import { assert } from '../../base/assert.ts'
 import type { PeerClient } from '../../cluster/links/peers.ts'
 import { ANONYMOUS, type Session } from '../context.ts'
 
-export type Sender = Pick<Session, 'user' | 'clientHost' | 'clientPort' | 'listenerName' | 'isInternal'>
+export type Sender = Pick<
+  Session,
+  'user' | 'userId' | 'clientHost' | 'clientPort' | 'listenerName' | 'isInternal'
+>
 
 /** The sender of requests that a broker makes for itself. They count towards no quota. */
 export const INTERNAL_PRINCIPAL: Sender = {
@@ -23,11 +26,25 @@ export const INTERNAL_PRINCIPAL: Sender = {
 }
 
 /** Returns the fields with which a request tells another broker who has sent it. */
-export function encodeSender({ user, clientHost, clientPort, listenerName, isInternal }: Sender): PeerClient {
+export function encodeSender({
+  user,
+  userId,
+  clientHost,
+  clientPort,
+  listenerName,
+  isInternal,
+}: Sender): PeerClient {
   assert(isInternal === (listenerName === ''), 'a client without a listener would get all rights')
-  return { user, clientHost, clientPort, listenerName }
+  return { user, clientHost, clientPort, listenerName, ...(userId !== undefined && { userId }) }
 }
 
-export function decodeSender({ user, clientHost, clientPort, listenerName }: PeerClient): Sender {
-  return { user, clientHost, clientPort, listenerName, isInternal: listenerName === '' }
+export function decodeSender({ user, userId, clientHost, clientPort, listenerName }: PeerClient): Sender {
+  return {
+    user,
+    userId: userId ?? undefined,
+    clientHost,
+    clientPort,
+    listenerName,
+    isInternal: listenerName === '',
+  }
 }

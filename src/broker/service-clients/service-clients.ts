@@ -51,14 +51,13 @@ export class ServiceClients {
     })
   }
 
-  create({ user, host }: Principal, options: ServiceClientOptions): KafkaClient {
+  create({ user, userId, host }: Principal, options: ServiceClientOptions): KafkaClient {
     const { cluster, clock, config, random } = this.#context
     const { metadata } = cluster
     if (cluster.quorum) metadata.requireLevel(PeerMethod.SERVE_CLIENT.level)
     // Users of certificates and of `sasl.jaas.config` have no stored password, so nobody can delete them.
-    const credentials = metadata.credentials.credentialsOf(user)
-    const isRevoked = () =>
-      credentials !== undefined && metadata.credentials.credentialsOf(user) !== credentials
+    const identity = { user, userId: userId ?? metadata.credentials.idOf(user) }
+    const isRevoked = () => metadata.credentials.isDeleted(identity)
     const client = {
       user,
       clientHost: host.replace(/^\//, ''),

@@ -10,6 +10,7 @@ const kinds = { request: FrameKind.REQUEST, response: FrameKind.RESPONSE }
 const requestOf = (text: string) => ({
   user: '',
   clientHost: '',
+  userId: null,
   clientPort: 0,
   listenerName: '',
   method: 0,

@@ -241,6 +241,8 @@ export const ForwardedRequest = define('ForwardedRequest', {
    * The number of the method. It is 0, and so not written, for the methods from before there were numbers.
    */
   method: int32.tagged(2),
+  /** The id of the user, if the cluster stores its password. */
+  userId: string.nullable().default(null).tagged(3),
 })
 
 export const ForwardedResponse = define('ForwardedResponse', {

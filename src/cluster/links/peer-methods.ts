@@ -67,6 +67,8 @@ export const PeerMethod = {
   CALL_BLOB_LOG: numbered(11, FeatureLevel.OBJECTS),
   /** An operator's request to renew or to rotate, for the controller; see `certificate-renewer`. */
   CHANGE_CERTIFICATES: numbered(12, FeatureLevel.CERTIFICATES),
+  /** A broker's public key for login tokens, or a logout, for the controller; see `login-recorder`. */
+  RECORD_LOGIN: numbered(13, FeatureLevel.CERTIFICATES),
 
   /** A client's request of Kafka's protocol, which only the controller serves. */
   FORWARD: forClient(legacy(CONTROLLER, FeatureLevel.FIRST, { hasMetadataEnd: true })),

@@ -22,7 +22,9 @@ import type { Frame, FrameKind } from './peer-frame.ts'
 import { CHANNELS, type Channel, findMethod, nameOf, type PeerMethod } from './peer-methods.ts'
 
 /** The client on whose behalf a broker calls. The calling broker has authenticated it. */
-export type PeerClient = Pick<ForwardedRequest, 'user' | 'clientHost' | 'clientPort' | 'listenerName'>
+export type PeerClient = Pick<ForwardedRequest, 'user' | 'clientHost' | 'clientPort' | 'listenerName'> & {
+  readonly userId?: string | null
+}
 
 /** The fields of a request whose method carries no client. */
 export const NO_CLIENT: PeerClient = { user: '', clientHost: '', clientPort: 0, listenerName: '' }
@@ -157,7 +159,11 @@ export class Peers {
     if (nodeId === this.#nodeId) return this.#serve(method, nodeId, body, client)
     if (!forwarding) throw new KafkaError('REQUEST_TIMED_OUT', `node ${nodeId} cannot be reached`)
     const frame = method.prefix ? Buffer.concat([method.prefix, body]) : body
-    return forwarding.ask(nodeId, { ...clientOf(client), method: method.number, frame }, timeoutMs)
+    return forwarding.ask(
+      nodeId,
+      { userId: null, ...clientOf(client), method: method.number, frame },
+      timeoutMs,
+    )
   }
 
   #serveOther(channel: Channel, nodeId: number, request: ForwardedRequest): Promise<ForwardedResponse> {
@@ -181,6 +187,6 @@ export class Peers {
 }
 
 /** Returns only what travels, so that a handler gets the same from this broker as from another one. */
-function clientOf({ user, clientHost, clientPort, listenerName }: PeerClient): PeerClient {
-  return { user, clientHost, clientPort, listenerName }
+function clientOf({ user, userId, clientHost, clientPort, listenerName }: PeerClient): PeerClient {
+  return { user, clientHost, clientPort, listenerName, ...(typeof userId === 'string' && { userId }) }
 }

@@ -9,6 +9,10 @@ import {
   CertificateMetadataValue,
   DelegationTokenMetadataKey,
   DelegationTokenMetadataValue,
+  LoginKeysMetadataKey,
+  LoginKeysMetadataValue,
+  LogoutsMetadataKey,
+  LogoutsMetadataValue,
   MetadataRecordType,
   ScramCredentialMetadataKey,
   ScramCredentialMetadataValue,
@@ -23,6 +27,7 @@ import type { AccessKey } from '../../security/access-keys.ts'
 import type { Acl } from '../../security/acl.ts'
 import type { ScramCredential } from '../../security/credentials.ts'
 import type { DelegationToken } from '../../security/delegation-tokens.ts'
+import type { Logouts } from '../../security/login-records.ts'
 import type { StorePermission } from '../../security/store-access.ts'
 import { type KeyedBytes, tagged } from './record-bytes.ts'
 
@@ -32,6 +37,8 @@ export type AccessChange =
   | { type: 'acl'; acl: Acl; isRemoved: boolean }
   | { type: 'delegationToken'; tokenId: string; value: DelegationToken | null }
   | { type: 'accessKey'; accessKeyId: string; value: AccessKey | null }
+  | { type: 'loginKeys'; nodeId: number; value: readonly string[] | null }
+  | { type: 'logouts'; account: string; value: Logouts | null }
   | { type: 'certificate'; name: string; value: object | null }
   | { type: 'storeRole'; name: string; value: readonly StorePermission[] | null }
   | { type: 'storeUser'; name: string; value: readonly string[] | null }
@@ -71,6 +78,17 @@ export function encodeAccessChange(change: AccessChange): KeyedBytes {
       return {
         key: tagged(MetadataRecordType.ACCESS_KEY, encode(AccessKeyMetadataKey, VERSION, change)),
         value: change.value && tagged(VERSION, encode(AccessKeyMetadataValue, VERSION, change.value)),
+      }
+    case 'loginKeys':
+      return {
+        key: tagged(MetadataRecordType.LOGIN_KEYS, encode(LoginKeysMetadataKey, VERSION, change)),
+        value:
+          change.value && tagged(VERSION, encode(LoginKeysMetadataValue, VERSION, { keys: change.value })),
+      }
+    case 'logouts':
+      return {
+        key: tagged(MetadataRecordType.LOGOUTS, encode(LogoutsMetadataKey, VERSION, change)),
+        value: change.value && tagged(VERSION, encode(LogoutsMetadataValue, VERSION, change.value)),
       }
     case 'certificate': {
       const json = change.value && Buffer.from(JSON.stringify(change.value))
@@ -126,6 +144,14 @@ export function decodeAccessChange(
       const accessKey = value ? decode(AccessKeyMetadataValue, VERSION, value) : null
       return { type: 'accessKey', ...decode(AccessKeyMetadataKey, VERSION, key), value: accessKey }
     }
+    case MetadataRecordType.LOGIN_KEYS: {
+      const keys = value ? decode(LoginKeysMetadataValue, VERSION, value).keys : null
+      return { type: 'loginKeys', ...decode(LoginKeysMetadataKey, VERSION, key), value: keys }
+    }
+    case MetadataRecordType.LOGOUTS: {
+      const logouts = value ? decode(LogoutsMetadataValue, VERSION, value) : null
+      return { type: 'logouts', ...decode(LogoutsMetadataKey, VERSION, key), value: logouts }
+    }
     case MetadataRecordType.CERTIFICATE: {
       const state = value ? JSON.parse(String(decode(CertificateMetadataValue, VERSION, value).json)) : null
       return { type: 'certificate', ...decode(CertificateMetadataKey, VERSION, key), value: state }
@@ -145,20 +171,4 @@ export function decodeAccessChange(
     default:
       return undefined
   }
-}
-
-/**
- * Adds the removal of the access keys of each user whom the changes delete. The deletion of a user always
- * removes its roles in the store, so that change is the sign.
- */
-export function withKeysOfDeleted(
-  changes: readonly AccessChange[],
-  keys: ReadonlyMap<string, AccessKey>,
-): readonly AccessChange[] {
-  const deleted = new Set(changes.flatMap(one => (one.type === 'storeUser' && !one.value ? one.name : [])))
-  const ended = deleted.size === 0 ? [] : [...keys].filter(([, { user }]) => deleted.has(user))
-  return [
-    ...changes,
-    ...ended.map(([accessKeyId]) => ({ type: 'accessKey', accessKeyId, value: null }) as const),
-  ]
 }

@@ -16,6 +16,7 @@ import type { AccessKey } from '../../security/access-keys.ts'
 import { Acls } from '../../security/acls.ts'
 import { Credentials } from '../../security/credentials.ts'
 import { DelegationTokens } from '../../security/delegation-tokens.ts'
+import { LoginRecords } from '../../security/login-records.ts'
 import { StoreAccess } from '../../security/store-access.ts'
 import type { OffsetAndEpoch } from '../../storage/log/replica-checkpoint.ts'
 import type { AccessChange } from './access-records.ts'
@@ -85,6 +86,7 @@ export class Metadata {
   readonly credentials = new Credentials()
   readonly acls = new Acls()
   readonly tokens = new DelegationTokens()
+  readonly logins = new LoginRecords()
   readonly accessKeys = new Map<string, AccessKey>()
   /** The records of `broker/certificates`, by name. */
   readonly certificates = new Map<string, object>()
@@ -304,6 +306,12 @@ export class Metadata {
       case 'accessKey':
         if (change.value) this.accessKeys.set(change.accessKeyId, change.value)
         else this.accessKeys.delete(change.accessKeyId)
+        return
+      case 'loginKeys':
+        this.logins.replayKeys(change.nodeId, change.value)
+        return
+      case 'logouts':
+        this.logins.replayLogouts(change.account, change.value)
         return
       case 'certificate':
         if (change.value) this.certificates.set(change.name, change.value)

@@ -7,7 +7,7 @@ import type { LoginTokens } from './login-tokens.ts'
 
 export interface Accounts {
   readonly access: StoreAccess
-  /** Grows whenever a user or a role has changed. */
+  /** Grows whenever a user or a role has changed, or somebody has logged out. */
   readonly changes: number
   readonly tokens: LoginTokens
   /** The names of all users, also of those who were made for Kafka's clients. */
@@ -24,8 +24,8 @@ export interface Accounts {
   isAdministrator(user: string): boolean
   /** Returns whether the broker's settings name a user who may do everything. */
   isSuperUser(user: string): boolean
-  /** Returns whether there is a user with a password. */
-  canLogIn(user: string): boolean
+  /** Returns the id of a user with a password. A later user with the same name has another one. */
+  idOf(user: string): string | undefined
   /** Returns whether a user has the password that a client at an address has sent. */
   hasPassword(user: string, password: string, origin: LoginOrigin): Promise<boolean>
   /** Returns the user whose name and password are in a header `authorization`, if they are right. */

@@ -25,6 +25,21 @@ test('a login comes before the certificate, and a wrong one is not ignored', asy
   const authorizer = new KvAuthorizer(accounts)
   const userWith = (token: string) =>
     authorizer.userOf(name => ({ token, [CERTIFICATE_SUBJECT]: 'CN=alice' })[name as 'token'])
-  expect(await userWith(accounts.tokens.issue('bob')!)).toBe('bob')
+  expect(await userWith((await accounts.tokens.issue('bob'))!)).toBe('bob')
   await expect(userWith('wrong')).rejects.toThrow('invalid auth token')
 })
+
+test.each(['has logged out', 'was deleted and created again'])(
+  'an open request loses its rights when its user %s',
+  async event => {
+    const accounts = new MemoryAccounts(new ManualClock())
+    const addUser = { name: 'bob', credentials: await accounts.credentialsOf('pw') }
+    accounts.decide({ addUser })
+    const token = (await accounts.tokens.issue('bob'))!
+    const rights = await new KvAuthorizer(accounts).rightsOf(name => (name === 'token' ? token : undefined))
+    rights.requireLogin()
+    if (event === 'has logged out') await accounts.tokens.logOut(token)
+    else for (const command of [{ deleteUser: { name: 'bob' } }, { addUser }]) accounts.decide(command)
+    expect(() => rights.requireLogin()).toThrow('permission denied')
+  },
+)

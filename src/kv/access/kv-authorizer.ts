@@ -69,7 +69,12 @@ export class KvAuthorizer {
 
   /** Returns the rights of a client. Rejects if its login is not valid. */
   async rightsOf(headers: RpcHeaders): Promise<ClientRights> {
-    return this.rightsOfUser(await this.userOf(headers))
+    const { accounts } = this
+    const { changes } = accounts
+    // A watch outlasts the lifetime of its token, but not a logout.
+    const isLoggedOut = () =>
+      accounts.changes !== changes && accounts.tokens.isLoggedOut(loginOf(headers) ?? '')
+    return new UserRights(await this.userOf(headers), accounts, this.#keyRights, isLoggedOut)
   }
 
   /** Returns the rights of a user, or of clients that have not logged in. */
@@ -82,7 +87,7 @@ export class KvAuthorizer {
    * does. etcd's clients send their token in either of two headers. Rejects if the login is not valid.
    */
   async userOf(headers: RpcHeaders): Promise<string | undefined> {
-    const login = headers('token') ?? headers('authorization')
+    const login = loginOf(headers)
     if (login === undefined) {
       const name = commonNameOf(headers(CERTIFICATE_SUBJECT))
       // `super.users` means the names of Kafka's clients, and for these the whole subject counts.
@@ -91,7 +96,7 @@ export class KvAuthorizer {
     const isPassword = /^basic /i.test(login)
     const user = isPassword
       ? await this.accounts.userOf(login, loginOriginOf(headers))
-      : this.accounts.tokens.userOf(login.replace(/^bearer /i, ''))
+      : this.accounts.tokens.userOf(login)
     if (user === undefined) throw new KvError(isPassword ? 'LOGIN_FAILED' : 'INVALID_TOKEN')
     return user
   }
@@ -101,18 +106,20 @@ class UserRights implements ClientRights {
   readonly user: string | undefined
   readonly #accounts: Accounts
   readonly #keyRights: KeyRights
-  /** Whether the user had a password. If it has none any more, it was deleted. */
-  readonly #couldLogIn: boolean
+  readonly #isLoggedOut: () => boolean
+  /** The id that the user had at the login. Undefined without a password. */
+  readonly #userId: string | undefined
 
-  constructor(user: string | undefined, accounts: Accounts, keyRights: KeyRights) {
+  constructor(user: string | undefined, accounts: Accounts, keyRights: KeyRights, isLoggedOut = () => false) {
+    this.#isLoggedOut = isLoggedOut
     this.user = user
     this.#accounts = accounts
     this.#keyRights = keyRights
-    this.#couldLogIn = user !== undefined && accounts.canLogIn(user)
+    this.#userId = user === undefined ? undefined : accounts.idOf(user)
   }
 
   get isRoot(): boolean {
-    if (this.user === undefined || this.#isDeleted) return false
+    if (this.user === undefined || this.#hasEnded) return false
     return this.roles.includes(ROOT) || this.#accounts.isAdministrator(this.user)
   }
 
@@ -121,12 +128,12 @@ class UserRights implements ClientRights {
   }
 
   get readable(): readonly Span[] {
-    if (this.user === undefined || this.#isDeleted) return []
+    if (this.user === undefined || this.#hasEnded) return []
     return this.isRoot || this.#sharesKeys ? [ALL_KEYS] : this.#keyRights.readableBy(this.user)
   }
 
   requireLogin(): void {
-    if (this.user === undefined || this.#isDeleted) this.#deny()
+    if (this.user === undefined || this.#hasEnded) this.#deny()
   }
 
   requireRoot(): void {
@@ -145,8 +152,10 @@ class UserRights implements ClientRights {
     return this.#accounts.sharesKeys && !this.#accounts.access.isEnabled
   }
 
-  get #isDeleted(): boolean {
-    return this.#couldLogIn && !this.#accounts.canLogIn(this.user!)
+  get #hasEnded(): boolean {
+    return (
+      this.#userId !== undefined && (this.#accounts.idOf(this.user!) !== this.#userId || this.#isLoggedOut())
+    )
   }
 
   #require(kind: 'read' | 'write', key: Buffer, rangeEnd: Buffer): void {
@@ -160,6 +169,10 @@ class UserRights implements ClientRights {
     this.#accounts.noteRefusal(this.user)
     throw new KvError(this.user === undefined ? 'USER_EMPTY' : 'PERMISSION_DENIED')
   }
+}
+
+function loginOf(headers: RpcHeaders): string | undefined {
+  return (headers('token') ?? headers('authorization'))?.replace(/^bearer /i, '')
 }
 
 /** Returns the common name in the subject of a certificate, which is written as in RFC 2253. */

@@ -8,14 +8,19 @@
  */
 import type { Clock } from '../../base/clock.ts'
 import { setNewest } from '../../base/collections/bounded-map.ts'
-import type { Credentials, ScramCredential } from '../../security/credentials.ts'
+import type { Credentials } from '../../security/credentials.ts'
 import { findCredential } from '../../security/password-logins.ts'
-import { readLogin, type Signer, signLogin } from '../../security/signed-login.ts'
+import {
+  type LoginScope,
+  readLogin,
+  type SignedLogin,
+  type SignedLogins,
+} from '../../security/signed-login.ts'
 
 /** A token that this broker has checked. */
 interface Used {
-  readonly user: string
-  readonly credential: ScramCredential
+  readonly login: SignedLogin
+  readonly scope: LoginScope
   lastMs: number
 }
 
@@ -23,48 +28,59 @@ const USED_MAX = 10_000
 
 export class LoginTokens {
   readonly #credentials: Credentials
+  readonly #signed: SignedLogins
   readonly #clock: Clock
   readonly #lifetimeMs: number
   readonly #used = new Map<string, Used>()
 
-  constructor(credentials: Credentials, clock: Clock, lifetimeMs: number) {
+  constructor(credentials: Credentials, signed: SignedLogins, clock: Clock, lifetimeMs: number) {
     this.#credentials = credentials
+    this.#signed = signed
     this.#clock = clock
     this.#lifetimeMs = lifetimeMs
   }
 
   /** Returns a token for a user with a password. Returns undefined if the user has none any more. */
-  issue(user: string): string | undefined {
-    const signer = this.#signerOf(user)
-    return signer && signLogin(user, signer)
+  async issue(user: string): Promise<string | undefined> {
+    const scope = this.#scopeOf(user)
+    return scope && this.#signed.sign(user, scope)
   }
 
   /** Returns the user of a token, or undefined if it is not valid. */
   userOf(token: string): string | undefined {
     const now = this.#clock.mono()
-    const used = this.#used.get(token)
-    if (used && used.credential === this.#credentialOf(used.user) && now - used.lastMs < this.#lifetimeMs) {
-      used.lastMs = now
-      return used.user
-    }
-    this.#used.delete(token)
-    return this.#check(token, now)
+    const known = this.#used.get(token)
+    const used = known && this.#isCurrent(known, now) ? known : this.#check(token, this.#lifetimeMs)
+    if (!used || this.#signed.isLoggedOut(used.login, used.scope)) return undefined
+    if (used !== known) setNewest(this.#used, token, used, USED_MAX)
+    used.lastMs = now
+    return used.login.user
   }
 
-  #check(token: string, now: number): string | undefined {
+  /** Revokes a token on all brokers, whatever its age: a copy may be in use on another one. */
+  async logOut(token: string): Promise<void> {
+    const found = this.#check(token, Infinity)
+    if (found && !this.isLoggedOut(token)) await this.#signed.logOut(found.login, found.scope)
+  }
+
+  isLoggedOut(token: string): boolean {
     const login = readLogin(token)
-    const signer = login && this.#signerOf(login.user)
-    if (!signer || !login.isValid(signer, this.#lifetimeMs)) return undefined
-    setNewest(this.#used, token, { user: login.user, credential: signer.credential, lastMs: now }, USED_MAX)
-    return login.user
+    const scope = login && this.#scopeOf(login.user)
+    return scope !== undefined && this.#signed.isLoggedOut(login!, scope)
   }
 
-  #signerOf(user: string): Signer | undefined {
-    const credential = this.#credentialOf(user)
-    return credential && { purpose: 'login to the key-value store', credential, nowMs: this.#clock.wall() }
+  #isCurrent({ login, scope, lastMs }: Used, now: number): boolean {
+    return now - lastMs < this.#lifetimeMs && scope.credential === this.#scopeOf(login.user)?.credential
   }
 
-  #credentialOf(user: string): ScramCredential | undefined {
-    return findCredential(this.#credentials, user)?.[1]
+  #check(token: string, lifetimeMs: number): Used | undefined {
+    const login = readLogin(token)
+    const scope = login && this.#scopeOf(login.user)
+    return scope && this.#signed.verify(login, scope, lifetimeMs) ? { login, scope, lastMs: 0 } : undefined
+  }
+
+  #scopeOf(user: string): LoginScope | undefined {
+    const credential = findCredential(this.#credentials, user)?.[1]
+    return credential && { purpose: 'login to the key-value store', credential }
   }
 }

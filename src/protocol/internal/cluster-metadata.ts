@@ -42,6 +42,8 @@ export const MetadataRecordType = {
   PURGE: 16,
   ACCESS_KEY: 17,
   CERTIFICATE: 18,
+  LOGIN_KEYS: 19,
+  LOGOUTS: 20,
 } as const
 
 export const TopicMetadataKey = message('TopicMetadataKey', {
@@ -228,7 +230,13 @@ export const ScramCredentialMetadataKey = message('ScramCredentialMetadataKey', 
 export const ScramCredentialMetadataValue = message('ScramCredentialMetadataValue', {
   versions: [0, 0],
   flexibleSince: 0,
-  fields: { salt: bytes, storedKey: bytes, serverKey: bytes, iterations: int32 },
+  fields: {
+    salt: bytes,
+    storedKey: bytes,
+    serverKey: bytes,
+    iterations: int32,
+    userId: string.default('').tagged(0),
+  },
 })
 
 /** An access rule. Everything is in the key, so that no rule can replace another one. */
@@ -281,6 +289,31 @@ export const AccessKeyMetadataValue = message('AccessKeyMetadataValue', {
   versions: [0, 0],
   flexibleSince: 0,
   fields: { user: string, createdAt: int64, seed: bytes.nullable() },
+})
+
+export const LoginKeysMetadataKey = message('LoginKeysMetadataKey', {
+  versions: [0, 0],
+  flexibleSince: 1,
+  fields: { nodeId: int32 },
+})
+
+/** The public keys that verify the login tokens of a node. */
+export const LoginKeysMetadataValue = message('LoginKeysMetadataValue', {
+  versions: [0, 0],
+  flexibleSince: 0,
+  fields: { keys: arrayOf(string) },
+})
+
+export const LogoutsMetadataKey = message('LogoutsMetadataKey', {
+  versions: [0, 0],
+  flexibleSince: 1,
+  fields: { account: string },
+})
+
+export const LogoutsMetadataValue = message('LogoutsMetadataValue', {
+  versions: [0, 0],
+  flexibleSince: 0,
+  fields: { endedUpTo: int64, listed: arrayOf({ id: string, issuedAt: int64 }) },
 })
 
 export const CertificateMetadataKey = message('CertificateMetadataKey', {

@@ -3,6 +3,8 @@
 /** A user who has proved who he is. */
 export interface Login {
   readonly user: string
+  /** The id of the user, if the client has proved a password that the cluster stores. */
+  readonly userId?: string | undefined
   /** Whether the client has proved it with a delegation token. */
   readonly isByToken?: boolean
   /** Time in milliseconds since 1970 at which the login ends. Undefined if it does not. */

@@ -40,7 +40,9 @@ const FOR_ALL_USERS: readonly string[] = [
   'GET /subscriptions',
   'GET /topics',
   'GET /transactions',
+  'POST /keys/logout',
   'POST /live',
+  'POST /logout',
 ]
 
 /** The inputs that cannot be derived from their schemas. */
@@ -144,8 +146,10 @@ test('in read-only mode, even a super user can call only the routes that change 
           .sort(),
       ).toEqual([
         'POST /keys/login',
+        'POST /keys/logout',
         'POST /live',
         'POST /login',
+        'POST /logout',
         'POST /records/export',
         'POST /records/search',
         'POST /subject/check',

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
 import { type Caller, ConsoleScene } from '../../../test/support/console-scene.ts'
 import { basicLogin, passwordOf } from '../../../test/support/console-users.ts'
+import { signedLoginsOn } from '../../../test/support/signed-logins.ts'
 import { deleteUser, setPassword } from '../../client/admin/users.ts'
 import { LoginTokens } from '../../kv/access/login-tokens.ts'
 import { findCredential } from '../../security/password-logins.ts'
-import { signLogin } from '../../security/signed-login.ts'
 
 const HOUR_MS = 3_600_000
 const users = { ann: [] }
@@ -48,22 +48,21 @@ test('every broker accepts a password and its token, until the password changes 
 test('a token counts for eight hours, only for its user, and only for the console', () =>
   ConsoleScene.play(
     async scene => {
-      const { clock, cluster } = scene.cluster.brokers.get(1)!.context
-      const { credentials } = cluster.metadata
+      const { clock, cluster, signedLogins } = scene.cluster.brokers.get(1)!.context
+      const { credentials, logins } = cluster.metadata
       const signed = (ageMs: number) =>
-        signLogin('ann', {
+        signedLoginsOn(logins, { wall: () => clock.wall() - ageMs }).sign('ann', {
           purpose: 'session of the service console',
           credential: findCredential(credentials, 'ann')![1],
-          nowMs: clock.wall() - ageMs,
         })
-      expect(await userOf(holder(scene, signed(8 * HOUR_MS - 1_000)))).toBe('ann')
+      expect(await userOf(holder(scene, await signed(8 * HOUR_MS - 1_000)))).toBe('ann')
 
       const own = await logIn(scene, 'ann')
-      const ofStore = new LoginTokens(credentials, clock, HOUR_MS)
+      const ofStore = new LoginTokens(credentials, signedLogins, clock, HOUR_MS)
       const renamed = own.replace(/^[^.]+/, Buffer.from('admin').toString('base64url'))
       const prolonged = own.replace(/\.\d+\./, `.${clock.wall() + 1}.`)
-      for (const token of [signed(8 * HOUR_MS), signed(-HOUR_MS), renamed, prolonged, ofStore.issue('ann')!])
-        await expect(userOf(holder(scene, token))).rejects.toMatchObject(ENDED)
+      for (const token of [signed(8 * HOUR_MS), signed(-HOUR_MS), renamed, prolonged, ofStore.issue('ann')])
+        await expect(userOf(holder(scene, (await token)!))).rejects.toMatchObject(ENDED)
       expect(ofStore.userOf(own)).toBeUndefined()
     },
     { users },

@@ -41,6 +41,14 @@ export const sessionRoutes = {
     },
   }),
 
+  'POST /logout': route({
+    summary: "Revokes the bearer token of the caller's session, on all brokers.",
+    input: v.strictObject({}),
+    right: 'filtered',
+    isSafe: true,
+    serve: (_, { host, request }) => host.sessions.close(request),
+  }),
+
   'GET /session': route({
     summary: 'Returns the caller, this broker, and the routes that it has.',
     input: v.strictObject({}),

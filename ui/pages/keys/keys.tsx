@@ -5,6 +5,7 @@
 import { changes, type Output, request, storeToken } from '../../data/api.ts'
 import { useAction, useLive } from '../../data/hooks.ts'
 import { useView } from '../../data/view.ts'
+import { logOut } from '../../entrance.tsx'
 import { formatBytes, formatCount } from '../../parts/format.ts'
 import { Field } from '../../parts/forms.tsx'
 import { Card, Code, Empty, Loaded, Notice, Page, Stats, Tabs } from '../../parts/layout.tsx'
@@ -24,14 +25,10 @@ const TABS = {
 
 export default function Keys() {
   const query = useLive('GET /store', {}, 1_000)
-  const logOut = () => {
-    storeToken.value = null
-    changes.value++
-  }
   const actions = query.data && (
     <>
       {storeToken.value !== null && query.data.user !== undefined && (
-        <button type="button" onClick={logOut}>
+        <button type="button" onClick={() => logOut('store')}>
           Log out {query.data.user}
         </button>
       )}

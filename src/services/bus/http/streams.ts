@@ -53,7 +53,7 @@ export class Streams {
 
   /** Returns the feed of a user for a topic. A new one begins at `end`. */
   feedOf(principal: Principal, topic: string, end: Position): Feed {
-    const key = `${end.topicId} ${end.offsets.length} ${principal.user}`
+    const key = `${end.topicId} ${end.offsets.length} ${principal.userId} ${principal.user}`
     const feed =
       this.#feeds.get(key) ??
       new Feed({

@@ -45,6 +45,7 @@ export interface MirrorDefinition extends v.InferOutput<typeof MirrorRequest> {
   readonly creator: Caller
   /** The creator's user in the key-value store, which may have logins while Kafka's listeners have none. */
   readonly storeUser?: string | undefined
+  readonly storeUserId?: string | undefined
 }
 
 /** Returns the group with the checkpoint of a mirror. Its transactional id is the same text. */

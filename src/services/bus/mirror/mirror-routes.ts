@@ -33,8 +33,9 @@ export const mirrorRoutes = {
     // The owner checks all rights. Without this one, a caller must not even create `__push_state`.
     right: ({ name }) => [onGroup(groupOf(name), Operation.READ)],
     async serve({ name }, call, request) {
-      const { user, host, proof } = call.principal as Caller
-      const wanted = { ...request, name, creator: { user, host, proof }, storeUser: await storeUserOf(call) }
+      const storeUser = await storeUserOf(call)
+      const storeUserId = storeUser && call.host.userIdOf(storeUser)
+      const wanted = { ...request, name, creator: call.principal as Caller, storeUser, storeUserId }
       const { isNew, mirror } = await put.call(call.bus, name, wanted)
       return json(isNew ? 201 : 200, mirror)
     },

@@ -34,7 +34,7 @@ export async function storeUserOf({ host, principal, request }: Call): Promise<s
 
 /** Throws a refusal that names the first right which the creator lacks. */
 export function requireMirrorRights(mirror: MirrorDefinition, host: Host, authorizer: KvAuthorizer): void {
-  const { name, topic, creator: principal, storeUser } = mirror
+  const { name, topic, creator: principal, storeUser, storeUserId = '' } = mirror
   if (!host.canLogIn(principal))
     throw refusal(403, 'FORBIDDEN', `the user ${principal.user} does not exist any more`)
   const transactions = { type: ResourceType.TRANSACTIONAL_ID, name: groupOf(name) }
@@ -47,7 +47,7 @@ export function requireMirrorRights(mirror: MirrorDefinition, host: Host, author
   requireRights(rights, { host, principal })
   host.requireReach('kv', principal)
   if (authorizer.isOpen) return
-  if (storeUser === undefined || !authorizer.accounts.canLogIn(storeUser)) {
+  if (storeUser === undefined || host.userIdOf(storeUser) !== storeUserId) {
     const message = 'the key-value store demands a login: create the mirror as one of its users'
     throw refusal(403, 'STORE_LOGIN_REQUIRED', message)
   }

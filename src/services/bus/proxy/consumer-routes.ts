@@ -176,7 +176,7 @@ async function create(call: Call): Promise<HttpResponse> {
     request.header('content-type')?.includes('.v1+') && ({ smallest: 'earliest', largest: 'latest' } as const)
   const config = {
     group,
-    principal: { user: principal.user, host: principal.host },
+    principal,
     format: choose('format', Object.fromEntries(FORMATS.map(format => [format, format]))),
     reset: choose('auto.offset.reset', {
       earliest: 'earliest',

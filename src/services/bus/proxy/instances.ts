@@ -25,8 +25,8 @@ const SEARCH_MS = 2_000
 const OWNERS_MAX = 10_000
 const GENERATED_NAME = /^rest-consumer-(\d{1,9})-/
 
-export function instanceKey({ user }: Principal, group: string, name: string): string {
-  return JSON.stringify([user, group, name])
+export function instanceKey({ user, userId }: Principal, group: string, name: string): string {
+  return JSON.stringify([user, userId, group, name])
 }
 
 /** Returns whether a broker has an instance. `claimant` is a broker that wants to create it. */

@@ -123,10 +123,10 @@ export class Runner {
   /** Returns why the subscription's user can no longer deliver it, or undefined. */
   findLack(): string | undefined {
     const { principal, spec } = this.definition
+    if (!this.#host.canLogIn(principal)) return `the user ${principal.user} can no longer log in`
     const rights = rightsToDeliver(this.name, spec)
     const lacking = rights.find(right => !this.#host.allows(principal, right))
-    if (lacking) return lackTextOf(lacking, principal)
-    return this.#host.canLogIn(principal) ? undefined : `the user ${principal.user} can no longer log in`
+    return lacking && lackTextOf(lacking, principal)
   }
 
   /** Checks the rights and the topics, now and then again and again. */
@@ -271,7 +271,7 @@ export class Runner {
     const right = onTopic(place.topic, Operation.READ)
     const { principal } = this.definition
     if (this.#host.allows(principal, right)) return true
-    this.pause(lackTextOf(right, principal))
+    this.pause(this.findLack() ?? lackTextOf(right, principal))
     return false
   }
 

@@ -7,7 +7,7 @@ import { MemorySink, SINK_IP } from '../../../../test/support/memory-sink.ts'
 import { BILLING, PushScene, SUBSCRIPTIONS } from '../../../../test/support/push-scene.ts'
 import { storedRecords } from '../../../../test/support/stored-records.ts'
 import { deleteAcls } from '../../../client/admin/acls.ts'
-import { deleteUser, listUsers } from '../../../client/admin/users.ts'
+import { deleteUser, listUsers, setPassword } from '../../../client/admin/users.ts'
 import { fetchCommitted } from '../../../client/group-offsets.ts'
 import { Producer } from '../../../client/producer.ts'
 import { TransactionalProducer } from '../../../client/records/transactional-producer.ts'
@@ -287,6 +287,8 @@ test('has the rights of its user, lends them to nobody, and pauses without them'
       await cluster.pause(100)
       expect(await scene.status()).toMatchObject({ state: 'active', delivered: 1, deadLetters: 1 })
       await deleteUser(cluster.client, (await listUsers(cluster.client)).find(({ name }) => name === 'bob')!)
+      // A new user with the name does not inherit the subscription.
+      await setPassword(cluster.client, 'bob', 'another', cluster.client.random)
       await scene.publish('secret', { thenMs: 2_500 })
       scene.caller = bus
       expect(await scene.status()).toMatchObject({

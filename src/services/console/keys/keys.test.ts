@@ -29,7 +29,7 @@ async function protect(scene: ConsoleScene) {
     grantPermission: { role: 'app', kind: PermissionKind.READ, key: bytes(key), rangeEnd: bytes(rangeEnd) },
   })
   for (const command of [
-    ...['root', 'ann'].flatMap(name => (accounts.canLogIn(name) ? [] : { addUser: { name, credentials } })),
+    ...['root', 'ann'].flatMap(name => (accounts.idOf(name) ? [] : { addUser: { name, credentials } })),
     { grantRole: { user: 'root', role: 'root' } },
     { addRole: { name: 'app' } },
     allow('app/a', 'app/b'),

@@ -37,9 +37,20 @@ export const keyRoutes = {
       const { accounts, isOpen } = (await StoreUser.of(call)).node.authorizer
       if (isOpen) throw refusal(409, 'AUTH_NOT_ENABLED', 'the key-value store demands no login')
       const isRight = await accounts.hasPassword(user, password, loginOriginOf(call.request.header))
-      const token = isRight ? accounts.tokens.issue(user) : undefined
+      const token = isRight ? await accounts.tokens.issue(user) : undefined
       if (token === undefined) throw refusal(403, 'LOGIN_FAILED', 'the name or the password is wrong')
       return { token }
+    },
+  }),
+
+  'POST /keys/logout': route({
+    summary: 'Revokes the token of the key-value store in the header `token`, on all brokers.',
+    input: v.strictObject({}),
+    right: 'delegated',
+    isSafe: true,
+    async serve(_, call) {
+      const { accounts } = (await StoreUser.of(call)).node.authorizer
+      await accounts.tokens.logOut(call.request.header('token') ?? '')
     },
   }),
 

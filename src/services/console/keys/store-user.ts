@@ -39,9 +39,9 @@ export class StoreUser {
   get rights(): ClientRights {
     const { authorizer } = this.node
     if (authorizer.isOpen) return ALL_RIGHTS
-    const { request, principal } = this.#call
+    const { host, request, principal } = this.#call
     const token = request.header('token')
-    const ofConsole = principal.proof === 'password' ? principal.user : undefined
+    const ofConsole = principal.proof === 'password' && host.canLogIn(principal) ? principal.user : undefined
     const user = (token === undefined ? undefined : authorizer.accounts.tokens.userOf(token)) ?? ofConsole
     if (user !== undefined) return authorizer.rightsOfUser(user)
     throw refusal(403, 'STORE_LOGIN_REQUIRED', 'the key-value store demands the name and password of a user')

@@ -79,7 +79,7 @@ function loginMethods(node: StoreNode, authorizer: KvAuthorizer): EtcdMethods {
     Authenticate: unary(Login, { header, token: string(2) }, async ({ name, password }, headers) => {
       if (authorizer.isOpenForUsers) throw new KvError('AUTH_NOT_ENABLED')
       const isRight = await accounts.hasPassword(name, password, loginOriginOf(headers))
-      const token = isRight ? accounts.tokens.issue(name) : undefined
+      const token = isRight ? await accounts.tokens.issue(name) : undefined
       if (token === undefined) throw new KvError('LOGIN_FAILED')
       return { header: headerOf(node), token }
     }),

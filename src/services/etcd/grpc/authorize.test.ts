@@ -61,7 +61,7 @@ async function openStore() {
   ) => {
     const [service, method] = name.split('.') as [string, string]
     const [, methods] = Object.entries(services).find(([one]) => one.endsWith(`.${service}`))!
-    const token = user && accounts.tokens.issue(user)
+    const token = user && (await accounts.tokens.issue(user))
     const headers = (header: string) => (header === 'token' ? token : undefined)
     const calling = callMethod(methods[method]!, request, { headers, signal, responses: streamed })
     let isDone = false

@@ -7,7 +7,7 @@ import { readingOf, sessionOf } from './call-options.ts'
 test('a session belongs to its user, once users must log in and all brokers know of it', async () => {
   const accounts = new MemoryAccounts(new ManualClock())
   accounts.decide({ addUser: { name: 'alice', credentials: await accounts.credentialsOf('pw') } })
-  const sent = { token: accounts.tokens.issue('alice'), 'client-id': 'a', sequence: '7' }
+  const sent = { token: await accounts.tokens.issue('alice'), 'client-id': 'a', sequence: '7' }
   const session = () => sessionOf(name => sent[name as 'token'], new KvAuthorizer(accounts))
   expect(await session()).toEqual({ lease: 10n, sequence: 7 })
   accounts.needsLogin = true

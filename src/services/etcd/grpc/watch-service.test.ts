@@ -109,7 +109,7 @@ async function openAsAlice() {
   accounts.decide({ grantPermission: { role: 'r', kind: 0, key: key('a') } })
   accounts.decide({ grantRole: { user: 'alice', role: 'r' } })
   accounts.decide({ login: { isEnabled: true } })
-  return { accounts, store, ...connect(accounts.tokens.issue('alice')) }
+  return { accounts, store, ...connect(await accounts.tokens.issue('alice')) }
 }
 
 const revisionsOf = ({ events }: Response) => events.map(({ kv }) => kv!.modRevision)

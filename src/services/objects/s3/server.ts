@@ -106,7 +106,11 @@ export class S3Server {
     const { http, requestId } = exchange
     const { bucketName, key } = request
     const { query, headers } = signed ?? request
-    const principal = { user: signed?.user ?? ANONYMOUS, host: http.clientHost }
+    const principal = {
+      user: signed?.user ?? ANONYMOUS,
+      userId: signed && host.userIdOf(signed.user),
+      host: http.clientHost,
+    }
     const budget = host.turnBudget
     const hasRight: S3Call['hasRight'] = (right, name) =>
       keys.isOpen

@@ -85,7 +85,12 @@ export interface Notifications {
   readonly needsListing?: boolean
   readonly rules: readonly NotificationRule[]
   /** The user who has set the rules. The relay has its rights. */
-  readonly principal: { readonly user: string; readonly host: string; readonly proof?: 'password' | 'none' }
+  readonly principal: {
+    readonly user: string
+    readonly userId?: string | undefined
+    readonly host: string
+    readonly proof?: 'password' | 'none'
+  }
 }
 
 /** Returns the id of a version, as clients see it. */

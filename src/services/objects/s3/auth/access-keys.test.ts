@@ -8,7 +8,7 @@ import { playS3, type S3Options, type SendS3 } from '../../../../../test/support
 import { loadConfig } from '../../../../broker/settings/load.ts'
 import { createAccessKey, deleteAccessKey, listAccessKeys } from '../../../../client/admin/access-keys.ts'
 import { createToken, listTokens } from '../../../../client/admin/delegation-tokens.ts'
-import { deleteUser, listUsers } from '../../../../client/admin/users.ts'
+import { deleteUser, listUsers, setPassword } from '../../../../client/admin/users.ts'
 import { KafkaClient } from '../../../../client/kafka-client.ts'
 import { Place, requireOffsets } from '../../../../client/offsets.ts'
 import { errorName } from '../../../../protocol/errors.ts'
@@ -125,6 +125,8 @@ test('a key has the rights of its user, is no login, and ends with its user', ()
       )
 
       await deleteUser(cluster.client, (await listUsers(cluster.client)).find(({ name }) => name === 'ann')!)
+      // A new user with the name inherits neither the key nor the notifications.
+      await setPassword(cluster.client, 'ann', 'another', cluster.client.random)
       await fixed('PUT /photos/c')
       await cluster.pause(2_000)
       expect(await ann('PUT /photos/a')).toBe('InvalidAccessKeyId')

@@ -61,8 +61,9 @@ async function put(call: S3Call) {
   if (rules.length > 0) await call.authorize('DESCRIBE', call.bucketName)
   for (const { topic } of rules) await requireTarget(call, topic)
   // The delivery stops if the user is deleted, or if the listeners begin to ask for a login.
-  const proof = (['password', 'none'] as const).find(one => host.canLogIn({ ...principal, proof: one }))
-  const creator = { user: principal.user, host: principal.host, ...(proof && { proof }) }
+  const proof: 'none' | 'password' = principal.userId === undefined ? 'none' : 'password'
+  const hasProof = proof === 'password' || host.canLogIn({ ...principal, proof })
+  const creator = { ...principal, ...(hasProof && { proof }) }
   // The new rules also apply to the events that still wait.
   await awaitEvents(bucket, host.clock)
   const value = rules.length > 0 ? { rules, principal: creator, needsListing: true } : undefined

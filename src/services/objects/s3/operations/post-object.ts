@@ -33,7 +33,10 @@ async function post(call: S3Call, { fields, filename, file }: Form): Promise<Htt
   const key = requireKey((fields.get('key') ?? '').replace(/\$\{filename\}/g, () => filename))
   if (key === '') throw s3Error('InvalidArgument', 'The form needs a field "key" before its file.')
   const signer = authenticateForm(fields, keys)
-  const principal = { ...call.principal, user: signer ?? call.principal.user }
+  const principal =
+    signer === undefined
+      ? call.principal
+      : { ...call.principal, user: signer, userId: call.host.userIdOf(signer) }
   if (signer === undefined || keys.isOpen) await call.authorize('WRITE', bucketName)
   else if (!allows(host, principal, 'WRITE', bucketName)) throw s3Error('AccessDenied')
   const { bytesMin, bytesMax } = checkPolicy(

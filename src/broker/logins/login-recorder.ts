@@ -1,0 +1,79 @@
+/**
+ * Writes the public keys of brokers and the logouts of users to the metadata, through the controller; see
+ * `security/signed-login`. Both changes are idempotent, so a broker may repeat them.
+ */
+import { type Clock, pause, withinTime } from '../../base/clock.ts'
+import type { Logger } from '../../base/logger.ts'
+import type { Random } from '../../base/random.ts'
+import type { Cluster } from '../../cluster/cluster.ts'
+import { PeerMethod } from '../../cluster/links/peer-methods.ts'
+import type { AccessChange } from '../../cluster/metadata/access-records.ts'
+import type { Metadata } from '../../cluster/metadata/metadata.ts'
+import { errorCodeOf } from '../../protocol/error-code-of.ts'
+import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
+import type { Logout } from '../../security/login-records.ts'
+import { SignedLogins } from '../../security/signed-login.ts'
+
+type Request = { readonly publicKey: string } | { readonly account: string; readonly logout: Logout }
+
+/** A login waits this long for the controller. Clients such as etcdctl give up after two seconds. */
+const PUBLISH_MS = 1_000
+const LOGOUT_MS = 5_000
+const RETRY_MS = 50
+
+export function openSignedLogins(
+  cluster: Cluster,
+  { clock, random, logger }: { clock: Clock; random: Random; logger: Logger },
+): SignedLogins {
+  const { peers, metadata, admin } = cluster
+  peers.handle(PeerMethod.RECORD_LOGIN, ({ nodeId, body }) => {
+    if (!cluster.isController) throw new KafkaError('NOT_CONTROLLER')
+    return admin.changeAccess(() => ({
+      changes: decide(JSON.parse(String(body)), nodeId, metadata),
+      result: Buffer.alloc(0),
+    }))
+  })
+
+  async function record(request: Request, timeoutMs: number): Promise<void> {
+    metadata.requireLevel(PeerMethod.RECORD_LOGIN.level)
+    const body = Buffer.from(JSON.stringify(request))
+    const deadline = clock.mono() + timeoutMs
+    const late = () => new KafkaError('REQUEST_TIMED_OUT', 'the controller does not answer')
+    for (let leftMs = timeoutMs; leftMs > 0; leftMs = deadline - clock.mono()) {
+      try {
+        const call = peers.callController(PeerMethod.RECORD_LOGIN, body, timeoutMs)
+        await withinTime(clock, leftMs, call, late, 'record-login')
+        return
+      } catch (error) {
+        if (errorCodeOf(error) !== ErrorCode.NOT_CONTROLLER) throw error
+      }
+      await pause(clock, RETRY_MS, 'await-controller')
+    }
+    throw late()
+  }
+
+  return new SignedLogins({
+    nodeId: cluster.nodeId,
+    records: metadata.logins,
+    clock,
+    random: random.fork('signed-logins'),
+    publish: publicKey =>
+      record({ publicKey }, PUBLISH_MS).catch(error => {
+        const text = `other brokers do not accept the login tokens of this one yet: ${error}`
+        logger.limited('login-key', { event: 'login-key-unpublished' }, text)
+      }),
+    revoke: (account, logout) => record({ account, logout }, LOGOUT_MS),
+  })
+}
+
+function decide(request: Request, sender: number, { logins, registrations }: Metadata): AccessChange[] {
+  if ('logout' in request) {
+    const { account, logout } = request
+    return [{ type: 'logouts', account, value: logins.withLogout(account, logout) }]
+  }
+  const removed = [...logins.keys.keys()].filter(nodeId => !registrations.has(nodeId))
+  return [
+    ...removed.map(nodeId => ({ type: 'loginKeys', nodeId, value: null }) as const),
+    { type: 'loginKeys', nodeId: sender, value: logins.withKey(sender, request.publicKey) },
+  ]
+}
