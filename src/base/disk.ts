@@ -59,6 +59,8 @@ export interface OpenOptions {
    * of other writes durable.
    */
   dsync?: boolean
+  /** Whether other users may read a new file, as far as its folder and the umask let them. Default: no. */
+  isPublic?: boolean
 }
 
 export interface DiskSpace {
@@ -274,9 +276,10 @@ export async function replaceFile(
    * which is still empty.
    */
   content: Uint8Array | ((aside: string) => Promise<Uint8Array>),
+  options?: Pick<OpenOptions, 'isPublic'>,
 ): Promise<void> {
   const aside = `${path}.tmp`
-  const file = await disk.open(aside, { mode: 'replace' })
+  const file = await disk.open(aside, { ...options, mode: 'replace' })
   try {
     await file.write(0, [typeof content === 'function' ? await content(aside) : content])
     await file.sync()

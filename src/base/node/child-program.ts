@@ -9,6 +9,7 @@
  */
 import { spawn } from 'node:child_process'
 import { closeSync, fstatSync, openSync } from 'node:fs'
+import { OWNER_ONLY } from './file-calls.ts'
 
 /** How a program has ended. Exactly one of the fields is not null. */
 export interface ProgramEnd {
@@ -91,7 +92,7 @@ export interface DetachedProgram {
 
 /** Starts this command again, without a terminal. All its output is appended to the file `log`. */
 export function detachOwnCommand(args: readonly string[], log: string): DetachedProgram {
-  const output = openSync(log, 'a')
+  const output = openSync(log, 'a', OWNER_ONLY.file)
   const stats = fstatSync(output)
   const child = spawn(process.execPath, [...process.execArgv, process.argv[1]!, ...args], {
     stdio: ['ignore', output, output, 'ipc'],

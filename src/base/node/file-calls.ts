@@ -5,6 +5,9 @@ import { readSync, writeSync } from 'node:fs'
 import { type Clock, pause } from '../clock.ts'
 import { NodeClock } from './node-clock.ts'
 
+/** The modes of all that is created. Files are closed too, because an operator's folder may be open. */
+export const OWNER_ONLY = { file: 0o600, folder: 0o700 } as const
+
 /**
  * Largest number of bytes that are read or written with one call. Node refuses calls with more than 2^31−1
  * bytes.

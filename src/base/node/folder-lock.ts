@@ -17,13 +17,14 @@
  *   the new file itself (`renew`). If a broker finds a name in `.lock-holder` but no `.lock`, it first waits
  *   long enough for the holder to do this.
  */
-import { existsSync, openSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { chmodSync, existsSync, openSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import type { DatabaseSync } from 'node:sqlite'
 import { pause } from '../clock.ts'
 import { type DirectoryLock, hasCode, LockedError, type LockOptions, UnlockableError } from '../disk.ts'
+import { OWNER_ONLY } from './file-calls.ts'
 import { NodeClock, nodeClock } from './node-clock.ts'
 
 /** SQLite's fixed texts for two of its errors. Deno does not report their numbers. */
@@ -172,7 +173,7 @@ class FolderLock implements DirectoryLock {
     if (this.#options.isShared) return
     this.#isNoted = false
     try {
-      writeFileSync(join(this.#path, '.lock-holder'), text)
+      writeFileSync(join(this.#path, '.lock-holder'), text, { mode: OWNER_ONLY.file })
       this.#isNoted = true
     } catch {
       // If `.lock-holder` contains no name, other brokers report "another process" as the holder of the lock.
@@ -192,7 +193,9 @@ function takeLock(
   const { DatabaseSync } = loadSqlite()
   let database: DatabaseSync | undefined
   try {
+    const isNew = !existsSync(file)
     database = new DatabaseSync(file)
+    if (isNew) closeToOthers(file)
     if (isShared) database.exec('BEGIN; SELECT name FROM sqlite_schema')
     else database.exec('PRAGMA journal_mode = MEMORY; BEGIN EXCLUSIVE')
     if (!isReader && !isShared) database.exec('PRAGMA user_version = 1')
@@ -207,13 +210,22 @@ function takeLock(
   }
 }
 
+/** Keeps other users from holding a shared lock, which would stop the next start. SQLite takes no mode. */
+function closeToOthers(file: string): void {
+  try {
+    chmodSync(file, OWNER_ONLY.file)
+  } catch {
+    // Some file systems have no modes.
+  }
+}
+
 /**
  * Opens the lock file after SQLite could not open it. SQLite does not report the reason, but this call throws
  * the error of the operating system. If the file can be opened, it is never closed, because closing it would
  * release the locks that other brokers in this process have on the file.
  */
 function requireWritable(file: string): void {
-  openSync(file, 'a')
+  openSync(file, 'a', OWNER_ONLY.file)
 }
 
 /** Returns the name of the holder. The name is empty if the last holder has released the lock. */

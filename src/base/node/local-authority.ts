@@ -10,7 +10,7 @@
  * broker gets another name.
  */
 import { X509Certificate } from 'node:crypto'
-import { mkdir, readFile } from 'node:fs/promises'
+import { readFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { Authority } from '../certificates/authority.ts'
 import { hasCode, replaceFile } from '../disk.ts'
@@ -43,7 +43,7 @@ export async function renewLocalCertificates(
   hosts: readonly string[],
   now: number,
 ): Promise<void> {
-  await mkdir(folder, { recursive: true })
+  await new NodeDisk().makeDirectory(folder)
   const authority = (await readAuthority(folder, now)) ?? (await makeAuthority(folder, now))
   const names = allHosts(hosts)
   const { server } = localCertificatesIn(folder)
@@ -64,7 +64,8 @@ async function makeAuthority(folder: string, now: number): Promise<Authority> {
   const authority = newAuthority(now)
   await writePrivateFile(keyPathIn(folder), authority.key)
   const certificate = Buffer.from(authority.certificate.toString())
-  await replaceFile(new NodeDisk(), localCertificatesIn(folder).authority, certificate)
+  // People mount it into the containers of clients.
+  await replaceFile(new NodeDisk(), localCertificatesIn(folder).authority, certificate, { isPublic: true })
   return authority
 }
 

@@ -14,7 +14,7 @@ import type {
 import { hasCode } from '../disk.ts'
 import { GuardedDisk } from '../disks/guarded-disk.ts'
 import { BlockingFile } from './blocking-file.ts'
-import { retryingOn } from './file-calls.ts'
+import { OWNER_ONLY, retryingOn } from './file-calls.ts'
 import { lockFolder } from './folder-lock.ts'
 import { NodeClock } from './node-clock.ts'
 import { NodeFile } from './node-file.ts'
@@ -68,10 +68,11 @@ export class NodeDisk implements Disk {
     // write.
     const hasDsync = this.#platform === 'linux'
     const flags = FLAGS[options.mode] | (options.dsync && hasDsync ? O_DSYNC : 0)
+    const permissions = options.isPublic ? 0o644 : OWNER_ONLY.file
     const descriptor = await this.#retrying(
       () =>
         new Promise<number>((resolve, reject) => {
-          fs.open(path, flags, (error, opened) => (error ? reject(error) : resolve(opened)))
+          fs.open(path, flags, permissions, (error, opened) => (error ? reject(error) : resolve(opened)))
         }),
     )
     if (this.#isBlocking && !options.dsync) return new BlockingFile(path, descriptor, this.#syncs)
@@ -181,7 +182,7 @@ export class NodeDisk implements Disk {
  */
 async function makeFolders(path: string, hasParent = dirname(path) === path): Promise<void> {
   try {
-    await fs.promises.mkdir(path)
+    await fs.promises.mkdir(path, OWNER_ONLY.folder)
   } catch (error) {
     if (hasCode(error, 'ENOENT') && !hasParent) {
       await makeFolders(dirname(path))

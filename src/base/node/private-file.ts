@@ -1,6 +1,6 @@
 /** Writes files that contain secrets. */
 import { rename, rm, writeFile } from 'node:fs/promises'
-import { retryingOn } from './file-calls.ts'
+import { OWNER_ONLY, retryingOn } from './file-calls.ts'
 
 const retrying = retryingOn(process.platform)
 
@@ -16,7 +16,7 @@ export async function writePrivateFile(
   // The mode has no effect on a file that exists already.
   await retrying(() => rm(aside, { force: true }))
   try {
-    await writeFile(aside, contents, { mode: 0o600, flush: true })
+    await writeFile(aside, contents, { mode: OWNER_ONLY.file, flush: true })
     await retrying(() => rename(aside, path))
   } catch (error) {
     await retrying(() => rm(aside, { force: true }))

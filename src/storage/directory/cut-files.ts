@@ -135,7 +135,8 @@ async function request(
   // Another backup may be in progress.
   await poll(clock, PIN_MS + ANSWER_MS, async () => !(await disk.exists(path)) || undefined)
   const ask = () =>
-    replaceFile(disk, path, Buffer.from(requestId)).catch(error => {
+    // The broker must be able to read the request of root.
+    replaceFile(disk, path, Buffer.from(requestId), { isPublic: true }).catch(error => {
       const remedy = hasCode(error, 'ENOSPC') ? 'make room there' : "run the command as the broker's user"
       throw new NoCutError(`${path} cannot be written (${error.code}); ${remedy}`)
     })
