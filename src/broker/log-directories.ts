@@ -4,11 +4,11 @@ import { LockWatch } from '../base/lock-watch.ts'
 import type { Logger } from '../base/logger.ts'
 import type { World } from '../base/world.ts'
 import { ClusterId } from '../cluster/links/cluster-id.ts'
-import { INFLATE_LIMITS, type InflateLimits } from '../protocol/compression.ts'
 import { type DataFolder, openDataFolders, storeCluster } from '../storage/directory/data-folder.ts'
 import { LogDirectory, type LogDirectoryOptions } from '../storage/directory/log-directory.ts'
 import { restoreIfCopied } from '../storage/directory/restore-copy.ts'
 import { openFilesMaxOf } from './connections/descriptors.ts'
+import { inflateLimitsOf } from './settings/inflate-limits.ts'
 import type { Config } from './settings/load.ts'
 import { derivedClusterId } from './settings/quorum.ts'
 
@@ -74,11 +74,7 @@ export async function openDirectories(
     host.openFilesMax,
     folders.length,
   )
-  const inflateLimits: InflateLimits = {
-    ...INFLATE_LIMITS,
-    outputBytesMax: config.value('loggerhead.decompressed.batch.bytes'),
-    ratioMax: config.value('loggerhead.decompressed.batch.ratio'),
-  }
+  const inflateLimits = inflateLimitsOf(config)
   const directories: LogDirectory[] = []
   for (const folder of folders) {
     const { root, identity, lock } = folder

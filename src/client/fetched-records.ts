@@ -4,8 +4,8 @@
  * Control batches are skipped. If the reader wants only committed records, aborted transactions are skipped
  * too (KIP-98). An aborted transaction extends from its first offset to its abort marker.
  */
-import { Compression, INFLATE_LIMITS, type InflateLimits } from '../protocol/compression.ts'
 import { KafkaError } from '../protocol/errors.ts'
+import type { Inflater } from '../protocol/inflater.ts'
 import { findOtherMagic } from '../protocol/other-formats.ts'
 import {
   type BatchRecord,
@@ -13,11 +13,11 @@ import {
   iterateRecords,
   type OpenBatch,
   openRecords,
-  openRecordsAside,
 } from '../protocol/record.ts'
 import * as batch from '../protocol/record-batch.ts'
 import { findDamage } from '../protocol/record-batch-check.ts'
 import { ControlType, controlTypeOf } from '../protocol/record-control.ts'
+import { STEP_HEADERS } from '../protocol/record-cursor.ts'
 
 export interface FetchedRecord extends BatchRecord, Origin {}
 
@@ -43,12 +43,15 @@ export interface FetchedRecords {
 export interface DecodeLimits {
   /** The number of a record's headers that are decoded, counted from its last one. */
   readonly headersMax?: number | undefined
-  readonly inflate?: InflateLimits | undefined
+  /** Paces the work inside a broker. Without it, each batch is decoded synchronously. */
+  readonly inflater?: Inflater | undefined
 }
 
 /** A part ends when it has this many records and headers, or this many bytes after decompression. */
 const PART_ITEMS = 4_096
 const PART_BYTES = 1 << 20
+/** Number of bytes of records between two pauses. */
+const STEP_BYTES = 256 << 10
 
 /**
  * Yields the records before the first unreadable batch. If the first batch is unreadable, throws its error
@@ -61,10 +64,10 @@ export async function* readFetched(
   bytes: Buffer,
   fromOffset: number,
   aborted: readonly AbortedTransaction[] = [],
-  { headersMax, inflate = INFLATE_LIMITS }: DecodeLimits = {},
+  limits: DecodeLimits = {},
 ): AsyncGenerator<FetchedRecords, void> {
   const open = new OpenAborts(aborted)
-  const part = new Part(fromOffset, headersMax)
+  const part = new Part(fromOffset, limits.headersMax)
   let failure: unknown
   for (const at of batch.batchPositions(bytes)) {
     const before = part.nextOffset
@@ -72,13 +75,14 @@ export async function* readFetched(
       requireWhole(bytes, at)
       if (open.admits(bytes, at)) {
         const opened =
-          batch.codecOf(bytes, at) === Compression.none
-            ? openRecords(bytes, at)
-            : await openRecordsAside(bytes.subarray(at, at + batch.batchBytesOf(bytes, at)), inflate)
+          (await limits.inflater?.open(bytes, at, inflated => inflated)) ?? openRecords(bytes, at)
         const origin = originOf(bytes, at)
         for (let index = 0; index < opened.count; index++) {
           if (part.isFull) yield part.take()
-          part.add(opened, origin)
+          const start = opened.cursor.position
+          const pause = nextRecord(opened, limits)
+          if (pause) await pause
+          part.add(opened, origin, start)
         }
         if (!opened.cursor.isAtEnd)
           throw new KafkaError('INVALID_RECORD', `batch holds more than ${opened.count} records`)
@@ -96,6 +100,23 @@ export async function* readFetched(
     refuseOtherFormat(bytes, fromOffset)
     if (failure) throw failure
   }
+}
+
+/** Moves to the next record. Returns a promise if the reader must pause before it decodes the record. */
+export function nextRecord(
+  { cursor }: OpenBatch,
+  { inflater, headersMax = Infinity }: DecodeLimits,
+): Promise<void> | undefined {
+  const step = Math.floor(cursor.position / STEP_BYTES)
+  cursor.next()
+  if (!inflater || step === Math.floor(cursor.position / STEP_BYTES)) return undefined
+  return inflater.pause().then(async () => {
+    // Only the last headers are decoded, but they can be found only from the first one.
+    while (headersMax > 0 && cursor.uncheckedHeaders >= headersMax + STEP_HEADERS) {
+      cursor.checkHeaders()
+      await inflater.pause()
+    }
+  })
 }
 
 /** Collects the records for the next `FetchedRecords`. */
@@ -117,11 +138,9 @@ class Part {
     return this.#items >= PART_ITEMS || this.#bytes >= PART_BYTES
   }
 
-  /** Takes in the next record of a batch. */
-  add(opened: OpenBatch, origin: Origin): void {
+  /** Takes in the record at the cursor, which begins at the position `start`. */
+  add(opened: OpenBatch, origin: Origin, start: number): void {
     const { cursor } = opened
-    const start = cursor.position
-    cursor.next()
     // Brokers send whole batches, so the first batch can begin before the requested offset.
     if (opened.baseOffset + cursor.offsetDelta < this.firstOffset) return
     const record = Object.assign(currentRecord(opened, this.#headersMax), origin)

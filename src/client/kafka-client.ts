@@ -9,8 +9,8 @@ import type { Clock } from '../base/clock.ts'
 import { type Address, formatAddress } from '../base/network.ts'
 import type { Random } from '../base/random.ts'
 import type { TlsClient, TlsProblem } from '../base/tls.ts'
-import type { InflateLimits } from '../protocol/compression.ts'
 import { KafkaError } from '../protocol/errors.ts'
+import type { Inflater } from '../protocol/inflater.ts'
 import { FindCoordinator } from '../protocol/messages/find-coordinator.ts'
 import { Metadata } from '../protocol/messages/metadata.ts'
 import type { Api, Decoded, Encodable, Fields } from '../protocol/schema.ts'
@@ -35,8 +35,8 @@ export interface ClientOptions {
   /** The certificates for connections with TLS. Without them, connections are not encrypted. */
   tls?: TlsClient | undefined
   login?: ClientLogin | undefined
-  /** The limits for the batches that the client reads. The default is that of a broker. */
-  inflateLimits?: InflateLimits
+  /** Paces and limits decompression for a client that shares a broker's event loop. */
+  inflater?: Inflater
   /**
    * Returns the address to use in place of the one that a broker advertises. `nodeId` is undefined for a
    * bootstrap address. If it throws, the request fails with this error.
@@ -70,7 +70,7 @@ export class KafkaClient {
   readonly clock: Clock
   readonly random: Random
   readonly timeoutMs: number
-  readonly inflateLimits: InflateLimits | undefined
+  readonly inflater: Inflater | undefined
   /** The cluster as the latest responses describe it. */
   readonly view = new ClusterView()
   readonly #options: ClientOptions
@@ -85,7 +85,7 @@ export class KafkaClient {
     this.clock = options.world.clock
     this.random = options.world.random
     this.timeoutMs = options.timeoutMs ?? TIMEOUT_MS
-    this.inflateLimits = options.inflateLimits
+    this.inflater = options.inflater
   }
 
   /** Returns a connection to any broker. */

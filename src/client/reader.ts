@@ -226,7 +226,7 @@ export class Reader {
   async *#advance(progress: Progress, part: PartitionResponse): AsyncGenerator<ReadBatch, void> {
     const { topic, partition, endOffset } = progress
     const { records: bytes, abortedTransactions, logStartOffset, lastStableOffset, highWatermark } = part
-    const limits = { headersMax: this.#options.headersMax, inflate: this.#client.inflateLimits }
+    const limits = { headersMax: this.#options.headersMax, inflater: this.#client.inflater }
     const parts = readFetched(bytes!, progress.offset, abortedTransactions ?? [], limits)
     try {
       for await (const found of parts) {

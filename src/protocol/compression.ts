@@ -42,6 +42,17 @@ const RATIO_SETTING = 'loggerhead.decompressed.batch.ratio'
 export const INFLATE_LIMITS: InflateLimits = { outputBytesMax: 32 * 1024 * 1024, ratioMax: 1000 }
 
 /**
+ * Returns the limits for reading stored batches. The ratio does not apply: compaction and a topic's own codec
+ * can raise it after the batch was accepted. Nor does a size limit that was lowered below the default.
+ */
+export function storedLimits({ outputBytesMax }: InflateLimits = INFLATE_LIMITS): InflateLimits {
+  return {
+    outputBytesMax: Math.max(outputBytesMax, INFLATE_LIMITS.outputBytesMax),
+    ratioMax: Number.MAX_SAFE_INTEGER,
+  }
+}
+
+/**
  * If the output has at most this number of bytes, it may be any number of times larger than the input.
  * Legitimate data can have a very high compression ratio: zstd compresses a megabyte of zeros to less than a
  * hundred bytes.
@@ -56,7 +67,7 @@ const ASIDE_BYTES_MIN = 4096
 
 /** The largest input and output of `decompressIfSmall`. They take about half a millisecond. */
 export const SMALL_INPUT_BYTES = 64 << 10
-const SMALL_OUTPUT_BYTES = 256 << 10
+export const SMALL_OUTPUT_BYTES = 256 << 10
 /** Each chunk of output is a round trip to the thread pool. */
 const ASIDE_CHUNK_BYTES_MIN = 64 << 10
 
@@ -198,7 +209,7 @@ function requireCodec(codec: number): Codec {
   return found
 }
 
-function outputBytesMaxOf(bytes: Buffer, limits: InflateLimits): number {
+export function outputBytesMaxOf(bytes: Buffer, limits: InflateLimits): number {
   return Math.min(limits.outputBytesMax, outputBytesMaxByRatio(bytes, limits))
 }
 

@@ -292,9 +292,10 @@ export class InvalidRecordsError extends KafkaError {
     error: 'INVALID_RECORD' | 'INVALID_TIMESTAMP',
     records: readonly InvalidRecord[],
     count: number,
+    invalidCount = records.length,
   ) {
     const { batchIndex, reason } = records[0]!
-    super(error, `${records.length} of ${count} records are invalid. Record ${batchIndex}: ${reason}`)
+    super(error, `${invalidCount} of ${count} records are invalid. Record ${batchIndex}: ${reason}`)
     this.records = records
   }
 }

@@ -5,13 +5,7 @@ import { decompress } from './compression.ts'
 import { type ErrorName, InvalidRecordsError, KafkaError } from './errors.ts'
 import { buildBatch } from './record.ts'
 import * as batch from './record-batch.ts'
-import {
-  type BatchRules,
-  checkBatch,
-  findDamage,
-  walkRecordBytes,
-  walkRecords,
-} from './record-batch-check.ts'
+import { type BatchRules, checkBatch, findDamage, RecordWalk } from './record-batch-check.ts'
 import type { RecordInput } from './record-writer.ts'
 
 const NOW = 1_700_000_000_000
@@ -216,7 +210,7 @@ function prove(bytes: Buffer, by: BatchRules = rules): number {
   const codec = batch.codecOf(bytes, 0)
   if (codec === 0) return walkRecords(bytes, 0, by, NOW)
   const inflated = decompress(codec, bytes.subarray(FIRST_RECORD))
-  return walkRecordBytes(bytes, 0, inflated, 0, inflated.length, by, NOW)
+  return walkRecords(bytes, 0, by, NOW, inflated)
 }
 
 function errorOf(run: () => unknown): ErrorName | 'none' {
@@ -279,4 +273,10 @@ function records(bytes: number[]): Buffer {
   changed.writeInt32BE(changed.length - batch.BATCH_LENGTH_END, batch.BATCH_LENGTH_AT)
   batch.stampCrc(changed, 0)
   return changed
+}
+
+function walkRecords(bytes: Buffer, at: number, by: BatchRules, nowMs: number, inflated?: Buffer): number {
+  const walk = new RecordWalk().open(bytes, at, inflated)
+  while (!walk.step(by, nowMs));
+  return walk.largestTimestamp
 }

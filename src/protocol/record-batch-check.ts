@@ -4,7 +4,7 @@
  * - `findDamage` checks only whether the bytes are intact: length, magic and checksum. This is enough for
  *   recovery, and for the search for damaged batches.
  * - `checkBatch` also checks the header of a batch from a producer.
- * - `walkRecords` checks each record of an uncompressed batch, without allocating memory.
+ * - `RecordWalk` checks each record, in steps and without allocating memory.
  *
  * Invalid batches are refused with the same errors as in Kafka. docs/formats/record-batch.md lists these
  * errors.
@@ -56,6 +56,8 @@ export interface BatchRules {
    * (`message.timestamp.after.max.ms`). Infinity if the broker sets the timestamps.
    */
   readonly timestampAfterMaxMs: number
+  /** Largest size of a record of a compressed batch in bytes (`max.decompressed.message.bytes`). */
+  readonly inflatedRecordBytesMax?: number
 }
 
 const CODEC_MAX = 4
@@ -85,7 +87,7 @@ export function findDamage(buffer: Buffer, at: number, end: number): string | un
  *
  * The caller compares this size with the number of bytes received, because Produce does not allow more bytes
  * after the batch. The timestamps in the header are not checked, because some clients write wrong ones.
- * `walkRecords` determines the largest timestamp from the records.
+ * `RecordWalk` determines the largest timestamp from the records.
  */
 export function checkBatch(buffer: Buffer, at: number, end: number, rules: BatchRules): number {
   refuseIncomplete(buffer, at, end)
@@ -105,99 +107,110 @@ export function checkBatch(buffer: Buffer, at: number, end: number, rules: Batch
   return bytes
 }
 
-/**
- * Checks the records of an uncompressed batch. The caller must have called `checkBatch` before. Returns the
- * largest timestamp of the records, or −1 if no record has a timestamp. If the header contains a different
- * largest timestamp, the caller must correct it with `setMaxTimestamp`.
- */
-export function walkRecords(buffer: Buffer, at: number, rules: BatchRules, nowMs: number): number {
-  return walkRecordBytes(
-    buffer,
-    at,
-    buffer,
-    at + BATCH_HEADER_BYTES,
-    at + batchBytesOf(buffer, at),
-    rules,
-    nowMs,
-  )
-}
-
-/**
- * Checks records in the same way as `walkRecords`, but reads them from `bytes`, from `start` up to `end`. For
- * a compressed batch, `bytes` contains the decompressed records.
- */
-export function walkRecordBytes(
-  buffer: Buffer,
-  at: number,
-  bytes: Buffer,
-  start: number,
-  end: number,
-  rules: BatchRules,
-  nowMs: number,
-): number {
-  const count = recordCountOf(buffer, at)
-  const baseTimestamp = baseTimestampOf(buffer, at)
-  let smallest = Infinity
-  let largest = NO_TIMESTAMP
-  let lacksKey = false
-  walker.open(bytes, start, end)
-  for (let index = 0; index < count; index++) {
-    walker.next()
-    if (walker.offsetDelta !== index) failRecord(index, `it has offset delta ${walker.offsetDelta}`)
-    if (walker.keyBytes < 0) lacksKey = true
-    const timestamp = baseTimestamp + walker.timestampDelta
-    if (timestamp > largest) largest = timestamp
-    if (timestamp < smallest && timestamp !== NO_TIMESTAMP) smallest = timestamp
-  }
-  const isWhole = walker.isAtEnd
-  walker.close()
-  if (!isWhole) throw new KafkaError('INVALID_RECORD', `batch holds more than its ${count} records`)
-  const areTimely =
-    (smallest === Infinity || isTimely(smallest, rules, nowMs)) && isTimely(largest, rules, nowMs)
-  if (!areTimely || (lacksKey && rules.requireKeys))
-    throw invalidRecords(buffer, at, bytes, start, end, rules, nowMs)
-  return largest
-}
-
-/**
- * Number of invalid records for which the response contains a reason. For any further record, the response
- * contains only the index. So the response always stays smaller than the request.
- */
+/** Number of records and headers after which a step ends. They take about a millisecond. */
+const STEP_ITEMS = 131_072
+/** Number of invalid records for which the response contains a reason. Further ones have only their index. */
 const DESCRIBED_MAX = 100
+/** Number of invalid records that a response lists at most. A compressed batch can have millions. */
+const LISTED_MAX = 10_000
+/** Size of a listed record in the response. Beyond `DESCRIBED_MAX`, the list stays smaller than its batch. */
+const LISTED_BYTES = 6
 
-/** Reads the records a second time to collect all invalid ones. */
-function invalidRecords(
-  buffer: Buffer,
-  at: number,
-  bytes: Buffer,
-  start: number,
-  end: number,
-  rules: BatchRules,
-  nowMs: number,
-): InvalidRecordsError {
-  const count = recordCountOf(buffer, at)
-  const baseTimestamp = baseTimestampOf(buffer, at)
-  const found: InvalidRecord[] = []
-  let error: 'INVALID_RECORD' | 'INVALID_TIMESTAMP' = 'INVALID_RECORD'
-  walker.open(bytes, start, end)
-  for (let batchIndex = 0; batchIndex < count; batchIndex++) {
-    walker.next()
-    const timestamp = baseTimestamp + walker.timestampDelta
-    let reason: string
-    if (rules.requireKeys && walker.keyBytes < 0) {
-      reason = 'a compacted topic needs a key for each record'
-    } else if (!isTimely(timestamp, rules, nowMs)) {
-      reason = `timestamp ${timestamp} is out of range; the broker's clock says ${nowMs}`
-      error = 'INVALID_TIMESTAMP'
-    } else continue
-    found.push({ batchIndex, reason: found.length < DESCRIBED_MAX ? reason : null })
+/** Checks the records of a batch whose header `checkBatch` has accepted. It can be opened again and again. */
+export class RecordWalk {
+  /** The largest timestamp so far, or −1. The header of the batch may claim another one. */
+  largestTimestamp = NO_TIMESTAMP
+  /** Number of records and headers that were checked. */
+  items = 0
+  readonly #cursor = new RecordCursor()
+  #count = 0
+  #baseTimestamp = 0
+  #isCompressed = false
+  #batchBytes = 0
+  #invalid: { listed: InvalidRecord[]; count: number; hasUntimely: boolean } | undefined
+
+  /** Begins with the batch at a position. A compressed batch needs its decompressed `records`. */
+  open(buffer: Buffer, at: number, records?: Buffer): this {
+    this.largestTimestamp = NO_TIMESTAMP
+    this.items = 0
+    this.#count = recordCountOf(buffer, at)
+    this.#baseTimestamp = baseTimestampOf(buffer, at)
+    this.#isCompressed = codecOf(buffer, at) !== 0
+    this.#batchBytes = batchBytesOf(buffer, at)
+    this.#invalid = undefined
+    if (records) this.#cursor.open(records, 0, records.length)
+    else this.#cursor.open(buffer, at + BATCH_HEADER_BYTES, at + this.#batchBytes)
+    return this
   }
-  walker.close()
-  return new InvalidRecordsError(error, found, count)
+
+  /** Releases the bytes of the batch. */
+  close(): void {
+    this.#cursor.close()
+  }
+
+  /** Checks the next records, and returns whether the batch is finished. Throws if it is invalid. */
+  step(rules: BatchRules, nowMs: number): boolean {
+    const cursor = this.#cursor
+    const recordBytesMax = (this.#isCompressed && rules.inflatedRecordBytesMax) || Infinity
+    const endItems = this.items + STEP_ITEMS
+    let timelyDelta = Number.NaN
+    while (cursor.recordsRead < this.#count || cursor.uncheckedHeaders > 0) {
+      if (this.items >= endItems) return false
+      if (cursor.uncheckedHeaders > 0) {
+        this.items += cursor.checkHeaders()
+        continue
+      }
+      const { recordsRead: index, position } = cursor
+      cursor.next()
+      this.items += 1 + cursor.headerCount - cursor.uncheckedHeaders
+      if (cursor.offsetDelta !== index) failRecord(index, `it has offset delta ${cursor.offsetDelta}`)
+      if (cursor.position - position > recordBytesMax) requireRecordFits(cursor, position, recordBytesMax)
+      if (cursor.keyBytes < 0 && rules.requireKeys) this.#noteInvalid(index, undefined, nowMs)
+      else if (cursor.timestampDelta !== timelyDelta) {
+        const timestamp = this.#baseTimestamp + cursor.timestampDelta
+        if (timestamp > this.largestTimestamp) this.largestTimestamp = timestamp
+        if (isTimely(timestamp, rules, nowMs)) timelyDelta = cursor.timestampDelta
+        else this.#noteInvalid(index, timestamp, nowMs)
+      }
+    }
+    if (!cursor.isAtEnd)
+      throw new KafkaError('INVALID_RECORD', `batch holds more than its ${this.#count} records`)
+    if (!this.#invalid) return true
+    const { listed, count, hasUntimely } = this.#invalid
+    throw new InvalidRecordsError(
+      hasUntimely ? 'INVALID_TIMESTAMP' : 'INVALID_RECORD',
+      listed,
+      this.#count,
+      count,
+    )
+  }
+
+  /** Notes a record with a timestamp that is out of range, or else one without a key. */
+  #noteInvalid(batchIndex: number, timestamp: number | undefined, nowMs: number): void {
+    this.#invalid ??= { listed: [], count: 0, hasUntimely: false }
+    const invalid = this.#invalid
+    invalid.hasUntimely ||= timestamp !== undefined
+    if (++invalid.count <= DESCRIBED_MAX) {
+      const reason =
+        timestamp === undefined
+          ? 'a compacted topic needs a key for each record'
+          : `timestamp ${timestamp} is out of range; the broker's clock says ${nowMs}`
+      invalid.listed.push({ batchIndex, reason })
+    } else if (invalid.count <= Math.min(LISTED_MAX, this.#batchBytes / LISTED_BYTES)) {
+      invalid.listed.push({ batchIndex, reason: null })
+    }
+  }
 }
 
-/** Cursor that all checks share. One cursor is enough, because the checks are synchronous. */
-const walker = new RecordCursor()
+/** As in Kafka, the varint with the length of the record does not count. */
+function requireRecordFits(cursor: RecordCursor, start: number, bytesMax: number): void {
+  let bodyAt = start + 1
+  while (cursor.bytes[bodyAt - 1]! >= 0x80) bodyAt++
+  const bytes = cursor.position - bodyAt
+  if (bytes <= bytesMax) return
+  const text = `a record has ${bytes} bytes after decompression, allowed are ${bytesMax}`
+  throw new LimitError('max.decompressed.message.bytes', 'INVALID_RECORD', text)
+}
 
 /**
  * Refuses incomplete batches, and all formats other than magic 2. An incomplete batch is refused with

@@ -9,6 +9,9 @@
  * that the record ends within the batch. So the key and the value can then be read without further checks. A
  * length of −1 means null. Any other negative length is refused. A varint may have at most 5 bytes and a
  * varlong at most 10. A timestamp delta that a JavaScript number cannot represent exactly is refused.
+ *
+ * One record can have millions of headers. Beyond `STEP_HEADERS`, `next` passes over them by the record's
+ * length, and a caller that validates new records checks them in steps with `checkHeaders`.
  */
 import { KafkaError } from './errors.ts'
 
@@ -26,6 +29,9 @@ export interface EncodedHeaders {
   readonly bytes: Buffer
 }
 
+/** Largest number of headers that the cursor checks in one call. */
+export const STEP_HEADERS = 65_536
+
 export class RecordCursor {
   /** Difference between the timestamp of the record and the base timestamp of the batch. */
   timestampDelta = 0
@@ -36,6 +42,9 @@ export class RecordCursor {
   /** Length of the value in bytes. −1 means null. */
   valueBytes = -1
   headerCount = 0
+  /** Number of the record's headers that are left for `checkHeaders`. */
+  uncheckedHeaders = 0
+  #uncheckedAt = 0
   #bytes: Buffer = NO_BYTES
   #position = 0
   #end = 0
@@ -55,6 +64,7 @@ export class RecordCursor {
     this.#position = start
     this.#end = end
     this.#index = -1
+    this.uncheckedHeaders = 0
     return this
   }
 
@@ -124,10 +134,30 @@ export class RecordCursor {
     const headerCount = unzigzag(zigzag)
     this.headerCount = headerCount
     this.#headersAt = at
-    if (headerCount > 0) at = this.#skipHeaders(headerCount, at, end)
+    this.uncheckedHeaders = 0
+    if (headerCount > STEP_HEADERS) {
+      if (at + 2 * headerCount > end) this.#fail(`it ends before its ${headerCount} headers`)
+      this.uncheckedHeaders = headerCount
+      this.#uncheckedAt = at
+      at = end
+    } else if (headerCount > 0) at = this.#skipHeaders(headerCount, at, end)
     if (keyBytes < -1 || valueBytes < -1 || headerCount < 0) this.#fail('a length or count is negative')
     if (at !== end) this.#fail('its parts do not fill its length')
     this.#position = end
+  }
+
+  /** Checks the next of the `uncheckedHeaders`, and returns how many it has checked. */
+  checkHeaders(): number {
+    const count = Math.min(this.uncheckedHeaders, STEP_HEADERS)
+    this.#uncheckedAt = this.#skipHeaders(count, this.#uncheckedAt, this.#position)
+    this.uncheckedHeaders -= count
+    if (this.uncheckedHeaders === 0 && this.#uncheckedAt !== this.#position)
+      this.#fail('its parts do not fill its length')
+    return count
+  }
+
+  get recordsRead(): number {
+    return this.#index + 1
   }
 
   /** Whether the last record that was read ends exactly at the end of the batch. */
@@ -179,11 +209,22 @@ export class RecordCursor {
     return this.lastHeaders(this.headerCount)
   }
 
-  /** Returns the last headers. It allocates nothing for the others. */
+  /**
+   * Returns the last headers. It allocates nothing for the others, and goes on where `checkHeaders` has
+   * stopped.
+   */
   lastHeaders(most: number): Header[] {
     const headers: Header[] = []
+    if (most === 0) return headers
     const skipped = Math.max(0, this.headerCount - most)
-    this.#after = skipped > 0 ? this.#skipHeaders(skipped, this.#headersAt, this.#position) : this.#headersAt
+    const checked = this.headerCount - this.uncheckedHeaders
+    const isAhead = this.uncheckedHeaders > 0 && checked <= skipped
+    const start = isAhead
+      ? this.#skipHeaders(skipped - checked, this.#uncheckedAt, this.#position)
+      : this.#skipHeaders(skipped, this.#headersAt, this.#position)
+    if (isAhead) [this.#uncheckedAt, this.uncheckedHeaders] = [start, this.headerCount - skipped]
+    while (this.uncheckedHeaders > 0) this.checkHeaders()
+    this.#after = start
     for (let i = skipped; i < this.headerCount; i++) {
       const key = this.#slice(this.#varint(this.#after))!
       headers.push({ key, value: this.#slice(this.#varint(this.#after)) })
@@ -214,6 +255,7 @@ export class RecordCursor {
    * make it run for a long time.
    */
   #skipHeaders(count: number, start: number, end: number): number {
+    if (count === 0) return start
     this.#after = start
     for (let i = 0; i < count && this.#after < end; i++) {
       const keyBytes = this.#varint(this.#after)
@@ -223,7 +265,7 @@ export class RecordCursor {
       if (valueBytes > 0) this.#after += valueBytes
       if (i === count - 1) return this.#after
     }
-    return this.#fail(`it ends before its ${count} headers`)
+    return this.#fail(`it ends before its ${this.headerCount} headers`)
   }
 
   #slice(length: number): Buffer | null {

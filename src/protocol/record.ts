@@ -6,14 +6,7 @@
  * a record.
  */
 import type { InflateLimits } from './compression.ts'
-import {
-  Compression,
-  type CompressionName,
-  compress,
-  decompress,
-  decompressAside,
-  INFLATE_LIMITS,
-} from './compression.ts'
+import { Compression, type CompressionName, compress, decompress, storedLimits } from './compression.ts'
 import { KafkaError } from './errors.ts'
 import {
   ATTRIBUTES_AT,
@@ -49,6 +42,8 @@ import {
 } from './record-batch.ts'
 import { type Header, RecordCursor } from './record-cursor.ts'
 import { type RecordInput, recordBytes, writeRecord } from './record-writer.ts'
+
+const STORED_LIMITS = storedLimits()
 
 /** A record that was read from a batch. */
 export interface BatchRecord {
@@ -103,7 +98,7 @@ export interface OpenBatch {
  * Decompresses the records of a batch if necessary, and returns a cursor to read them. Call `cursor.next()`
  * once for each record.
  */
-export function openRecords(buffer: Buffer, at: number, limits: InflateLimits = INFLATE_LIMITS): OpenBatch {
+export function openRecords(buffer: Buffer, at: number, limits: InflateLimits = STORED_LIMITS): OpenBatch {
   const codec = codecOf(buffer, at)
   const start = at + BATCH_HEADER_BYTES
   const end = at + batchBytesOf(buffer, at)
@@ -117,12 +112,9 @@ export function openRecords(buffer: Buffer, at: number, limits: InflateLimits = 
   return withCursor(buffer, at, cursor)
 }
 
-/** Like `openRecords`, but another thread inflates a large batch. `batch` must not change meanwhile. */
-export async function openRecordsAside(batch: Buffer, limits: InflateLimits): Promise<OpenBatch> {
-  const codec = codecOf(batch, 0)
-  if (codec === Compression.none) return openRecords(batch, 0)
-  const bytes = await decompressAside(codec, batch.subarray(BATCH_HEADER_BYTES), limits)
-  return withCursor(batch, 0, new RecordCursor().open(bytes, 0, bytes.length))
+/** Like `openRecords`, for a batch whose records the caller has already decompressed. */
+export function openInflated(buffer: Buffer, at: number, records: Buffer): OpenBatch {
+  return withCursor(buffer, at, new RecordCursor().open(records, 0, records.length))
 }
 
 function withCursor(buffer: Buffer, at: number, cursor: RecordCursor): OpenBatch {
@@ -140,7 +132,7 @@ function withCursor(buffer: Buffer, at: number, cursor: RecordCursor): OpenBatch
 export function* iterateRecords(
   buffer: Buffer,
   at = 0,
-  limits: InflateLimits = INFLATE_LIMITS,
+  limits: InflateLimits = STORED_LIMITS,
 ): Generator<BatchRecord, void> {
   const batch = openRecords(buffer, at, limits)
   for (let index = 0; index < batch.count; index++) {
@@ -151,7 +143,7 @@ export function* iterateRecords(
     throw new KafkaError('INVALID_RECORD', `batch holds more than ${batch.count} records`)
 }
 
-export function readRecords(buffer: Buffer, at = 0, limits: InflateLimits = INFLATE_LIMITS): BatchRecord[] {
+export function readRecords(buffer: Buffer, at = 0, limits: InflateLimits = STORED_LIMITS): BatchRecord[] {
   return [...iterateRecords(buffer, at, limits)]
 }
 
@@ -233,7 +225,8 @@ export function withRecords(batch: Buffer, codec: number, compressed: Buffer): B
   return bytes
 }
 
-function writeRecords(
+/** Encodes records, and leaves `headBytes` of room before them. */
+export function writeRecords(
   records: readonly RecordInput[],
   baseOffset: number,
   baseTimestamp: number,

@@ -1,7 +1,7 @@
 /** A compacted partition in a store in memory, with a consumer and all that was ever written to it. */
 import { expect } from 'vitest'
 import { readFetched } from '../../src/client/fetched-records.ts'
-import { INFLATE_LIMITS } from '../../src/protocol/compression.ts'
+import { Inflater } from '../../src/protocol/inflater.ts'
 import { type BatchOptions, buildBatch } from '../../src/protocol/record.ts'
 import { stampCrc } from '../../src/protocol/record-batch.ts'
 import { DEFAULT_LOG_SETTINGS, type LogSettings } from '../../src/storage/log/log-settings.ts'
@@ -85,7 +85,7 @@ export class CompactedArchive extends MemoryArchive {
     if (!due) return undefined
     const { deleteRetentionMs } = this.settings
     const times = { deleteRetentionMs, wallMs: () => this.clock.wall(), ageOf: this.#ageOf }
-    const limits = { keyBytesMax: 0, stepBytes, inflateLimits: INFLATE_LIMITS, turns: this.turns }
+    const limits = { keyBytesMax: 0, stepBytes, inflater: new Inflater(this.clock), turns: this.turns }
     const cleaning = new RemoteCleaning({ ...due, ...times, ...limits })
     let progress = new Progress()
     return async () => {

@@ -6,11 +6,15 @@
  * are committed. Both are the same if the partition has no other replicas. With acks=0, the client gets no
  * response.
  *
+ * The batches of a request share one budget. A request with many batches begins them in steps, and later
+ * requests of its connection wait for that, so each partition gets a connection's batches in their order.
+ *
  * From v13, topics are identified by id. ApiVersions lists versions 0 to 2 although they are refused.
  * Otherwise librdkafka would assume that the broker does not support compression (KAFKA-18659).
  */
 import { isPromise } from '../../base/built-ins.ts'
 import type { AppendResponse, Partition } from '../../cluster/partitions/partition.ts'
+import { ProduceBudget } from '../../cluster/partitions/produce-budget.ts'
 import type { TopicTraffic } from '../../cluster/partitions/topic-traffic.ts'
 import { Compression } from '../../protocol/compression.ts'
 import { ErrorCode, errorName, InvalidRecordsError, KafkaError } from '../../protocol/errors.ts'
@@ -32,7 +36,7 @@ import {
 } from '../../protocol/record-batch.ts'
 import type { RequestOf, ResponseOf } from '../../protocol/schema.ts'
 import { Operation } from '../../security/acl.ts'
-import type { RequestContext } from '../context.ts'
+import type { RequestContext, Session } from '../context.ts'
 import { requireTopicIdRight, requireTopicRight } from '../requests/access.ts'
 import { currentLeaderOf, endpointsOf } from '../requests/current-leader.ts'
 import { handler } from '../requests/handler.ts'
@@ -43,18 +47,31 @@ import { admissionError } from '../transactions/admission-error.ts'
 
 type ProduceResponse = ResponseOf<typeof Produce>
 
+/** Number and size of the batches that a request begins in one turn of the event loop. */
+const STEP_BATCHES = 128
+const STEP_BYTES = 8 << 20
+
+/** For each connection with a request in steps: resolves when all batches so far have begun. */
+const beginning = new WeakMap<Session, Promise<void>>()
+
 export const produce = handler(Produce, {
   versions: [0, 13],
   refusedBelow: 3,
   overlaps: true,
   notes: 'Versions 0 to 2 are advertised but refused, as in Kafka.',
   handle(request, context) {
+    const count = request.topicData.reduce(addBatchCount, 0)
+    const topics = count > 1 ? withoutRepeats(request.topicData) : request.topicData
+    if (count > STEP_BATCHES || context.bytes > STEP_BYTES || beginning.has(context.session))
+      return produceInSteps(request, topics, context)
+    const isPlain = count === 1 && isUncompressed(topics[0]!.partitionData[0]?.records)
+    const budget = isPlain ? undefined : newBudget(request, context)
     const appends: Append[] = []
-    const responses = request.topicData.map(topic => ({
+    const responses = topics.map(topic => ({
       name: topic.name,
       topicId: topic.topicId,
       partitionResponses: topic.partitionData.map(data => {
-        const append = new Append(request, topic, data, context)
+        const append = new Append(request, topic, data, context, budget)
         if (append.done) appends.push(append)
         return append.result
       }),
@@ -70,6 +87,77 @@ export const produce = handler(Produce, {
     })
   },
 })
+
+function newBudget({ acks }: RequestOf<typeof Produce>, { bytes, session }: RequestContext): ProduceBudget {
+  // A producer with acks=0 may disconnect as soon as it has sent. Others send again what was not answered.
+  return new ProduceBudget(bytes, acks === 0 ? undefined : session)
+}
+
+function isUncompressed(records: Buffer | null | undefined): boolean {
+  return !!records && records.length >= BATCH_HEADER_BYTES && codecOf(records, 0) === Compression.none
+}
+
+function addBatchCount(count: number, topic: ProduceTopic): number {
+  return count + topic.partitionData.length
+}
+
+/**
+ * As in Kafka, only the last batch for a partition is appended, and the response names the partition once.
+ */
+function withoutRepeats(topics: readonly ProduceTopic[]): readonly ProduceTopic[] {
+  if (topics.length === 1 && topics[0]!.partitionData.every(isAscending)) return topics
+  return Array.from(Map.groupBy(topics, topic => topic.name || topic.topicId).values(), entries => {
+    const batches = new Map<number, ProducePartition>()
+    for (const { partitionData } of entries) for (const data of partitionData) batches.set(data.index, data)
+    return { ...entries[0]!, partitionData: [...batches.values()] }
+  })
+}
+
+function isAscending({ index }: ProducePartition, at: number, all: readonly ProducePartition[]): boolean {
+  return at === 0 || all[at - 1]!.index < index
+}
+
+async function produceInSteps(
+  request: RequestOf<typeof Produce>,
+  topics: readonly ProduceTopic[],
+  context: RequestContext,
+): Promise<ProduceResponse | null> {
+  const { broker, session, ref } = context
+  const throttleTimeMs = broker.throttle.produced(context, context.bytes)
+  const budget = newBudget(request, context)
+  const responses: ProduceTopicResult[] = []
+  const pending: Promise<void>[] = []
+  const earlier = beginning.get(session)
+  const begun = Promise.withResolvers<void>()
+  beginning.set(session, begun.promise)
+  ref?.retain()
+  try {
+    if (earlier) await earlier
+    let [batches, bytes] = [0, 0]
+    for (const topic of topics) {
+      const partitionResponses: ProducePartitionResult[] = []
+      responses.push({ name: topic.name, topicId: topic.topicId, partitionResponses })
+      for (const data of topic.partitionData) {
+        if (batches >= STEP_BATCHES || bytes >= STEP_BYTES) {
+          await broker.cluster.partitions.validator.pause(budget)
+          batches = bytes = 0
+        }
+        if (budget.isAbandoned) return null
+        batches++
+        bytes += data.records?.length ?? 0
+        const append = new Append(request, topic, data, context, budget)
+        partitionResponses.push(append.result)
+        if (append.done) pending.push(settled(append))
+      }
+    }
+  } finally {
+    ref?.release()
+    if (beginning.get(session) === begun.promise) beginning.delete(session)
+    begun.resolve()
+  }
+  await Promise.all(pending)
+  return request.acks === 0 ? closeIfRefused(responses) : answerWith(responses, throttleTimeMs, context)
+}
 
 function settled(append: Append): Promise<void> {
   return append.done!.catch(error => append.fail(error))
@@ -130,6 +218,7 @@ class Append {
     topic: ProduceTopic,
     { index, records }: ProducePartition,
     context: RequestContext,
+    budget: ProduceBudget | undefined,
   ) {
     this.#request = request
     this.#topic = topic
@@ -142,8 +231,8 @@ class Append {
       const batch = requireAcceptable(partition, records, request.acks, context)
       const verification = admit(partition, batch, request.transactionalId, context)
       this.done = verification
-        ? this.#appendAfter(verification, partition, batch)
-        : this.#append(partition, batch)
+        ? this.#appendAfter(verification, partition, batch, budget)
+        : this.#append(partition, batch, budget)
     } catch (error) {
       this.fail(error)
     }
@@ -173,25 +262,30 @@ class Append {
   }
 
   /** Appends the batch later. Until then, the memory of the request must not be reused. */
-  async #appendAfter(verification: Promise<void>, partition: Partition, batch: Buffer): Promise<void> {
+  async #appendAfter(
+    verification: Promise<void>,
+    partition: Partition,
+    batch: Buffer,
+    budget: ProduceBudget | undefined,
+  ): Promise<void> {
     const { ref } = this.#context
     ref?.retain()
     try {
       await verification
-      await this.#append(partition, batch)
+      await this.#append(partition, batch, budget)
     } finally {
       ref?.release()
     }
   }
 
-  #append(partition: Partition, batch: Buffer): Promise<void> | undefined {
+  #append(partition: Partition, batch: Buffer, budget: ProduceBudget | undefined): Promise<void> | undefined {
     const { ref, session } = this.#context
     // A service may tie a batch to a leader epoch. Other clients write anything into that field.
     const epoch =
       session.listenerName === SERVICE_LISTENER && batch.length >= BATCH_HEADER_BYTES
         ? leaderEpochOf(batch, 0)
         : -1
-    const answer = partition.append(batch, ref, this.#request.acks, epoch)
+    const answer = partition.append(batch, ref, this.#request.acks, epoch, budget)
     // The count is read now, because the memory of the batch may be reused before a promise resolves.
     const count = recordCountOf(batch, 0)
     if (isPromise(answer)) return answer.then(this.#appended.bind(this, partition, batch.length, count))

@@ -11,9 +11,9 @@ export const pushTelemetry = handler(PushTelemetry, {
   versions: [0, 0],
   isAdvertised: ({ telemetry }) => telemetry.hasSubscriptions,
   notes: 'Accepts gauges and sums, and ignores histograms. A push may have 4 MiB after decompression.',
-  handle(request, context) {
+  async handle(request, context) {
     try {
-      context.broker.telemetry.push(request, telemetryClientOf(context))
+      await context.broker.telemetry.push(request, telemetryClientOf(context))
       return { errorCode: 0 }
     } catch (error) {
       return { errorCode: wireErrorOf(error, context.broker).errorCode }

@@ -15,11 +15,13 @@ import { readPart } from '../../cluster/partitions/committed-records.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import { errorCodeOf } from '../../protocol/error-code-of.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
+import { COSTLY_STEP_RECORDS, Inflater } from '../../protocol/inflater.ts'
 import type { NewRecord } from '../../protocol/logged-entry.ts'
-import { buildBatch, iterateRecords } from '../../protocol/record.ts'
+import { buildBatch, currentRecord, type OpenBatch } from '../../protocol/record.ts'
 import { batchBytesOf, isControl, NO_PRODUCER_ID, producerIdOf } from '../../protocol/record-batch.ts'
 import { readUnsigned, unsignedBytesOf } from '../../storage/int64.ts'
 import type { BrokerContext } from '../context.ts'
+import { inflateLimitsOf } from '../settings/inflate-limits.ts'
 import { offsetsTopic } from './broker-topics.ts'
 import type { LogPlace, SharedLog, SharedPart, SharedRecord, SharedTopic, TopicForm } from './shared-log.ts'
 
@@ -30,6 +32,9 @@ const TIMEOUT_MS = 5_000
 const RETRY_MS = 20
 /** A reader applies this much in one turn of the event loop. */
 const READ_BYTES = 64 << 10
+/** The size of a part after decompression. */
+const PART_BYTES_MAX = 4 << 20
+const PART_RECORDS_MAX = 100_000
 const NOTHING = Buffer.alloc(0)
 
 /** Errors after which a request was certainly not carried out. */
@@ -40,10 +45,14 @@ const NOT_DONE = new Set<number>([
 ])
 const MAYBE_DONE = new Set<number>([ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.REQUEST_TIMED_OUT])
 
-type Parts = Pick<BrokerContext, 'clock' | 'cluster' | 'internalTopics' | 'random' | 'refusesAppends'>
+type Parts = Pick<
+  BrokerContext,
+  'clock' | 'cluster' | 'internalTopics' | 'random' | 'refusesAppends' | 'settings'
+>
 
 export class PartitionSharedLog implements SharedLog {
   readonly #topic: SharedTopic
+  readonly #inflater: Inflater
   readonly #parts: Parts
   readonly #serveCall: (request: Buffer) => Promise<Buffer>
   /** The first edition of each log. It is random, so that no other broker or process has the same. */
@@ -53,6 +62,7 @@ export class PartitionSharedLog implements SharedLog {
   constructor(topic: SharedTopic, parts: Parts, serveCall: (request: Buffer) => Promise<Buffer>) {
     this.#topic = topic
     this.#parts = parts
+    this.#inflater = new Inflater(parts.clock, inflateLimitsOf(parts.settings))
     this.#serveCall = serveCall
   }
 
@@ -109,23 +119,40 @@ export class PartitionSharedLog implements SharedLog {
           : undefined
       return own ?? this.#askLeader(READ, unsignedBytesOf(offset), TIMEOUT_MS)
     })
-    const records: SharedRecord[] = []
-    for (let at = PART_HEAD_BYTES; at < response.length; at += batchBytesOf(response, at)) {
-      // A marker without a producer skips the offsets of lost records; see `offset-jump`.
-      const marker = isControl(response, at) && {
-        key: null,
-        isLoss: producerIdOf(response, at) === NO_PRODUCER_ID,
-      }
-      for (const record of iterateRecords(response, at))
-        if (record.offset >= offset) records.push(marker ? { ...record, ...marker } : record)
-    }
+    const { records, cutAt } = await this.#decode(response.subarray(PART_HEAD_BYTES), offset)
     const field = (index: number) => readUnsigned(response, 8 * index)
     const start = Math.min(field(3), records[0]?.offset ?? field(0))
     if (start > offset) {
       const timestamp = records[0]?.timestamp ?? this.#parts.clock.wall()
       records.unshift({ offset: start - 1, timestamp, key: null, value: null, isLoss: true })
     }
-    return { records, end: field(0), committedEnd: field(1), edition: field(2) }
+    return { records, end: cutAt ?? field(0), committedEnd: field(1), edition: field(2) }
+  }
+
+  /**
+   * Decodes the records from an offset on, without their headers. Any Kafka client may have compressed them,
+   * so they may be too many for one part. `cutAt` is then the offset at which to go on.
+   */
+  async #decode(batches: Buffer, from: number): Promise<{ records: SharedRecord[]; cutAt?: number }> {
+    const records: SharedRecord[] = []
+    let bytes = 0
+    for (let at = 0; at < batches.length; at += batchBytesOf(batches, at)) {
+      // A marker without a producer skips the offsets of lost records; see `offset-jump`.
+      const marker = isControl(batches, at) && {
+        key: null,
+        isLoss: producerIdOf(batches, at) === NO_PRODUCER_ID,
+      }
+      const take = (batch: OpenBatch) =>
+        batch.baseOffset + batch.cursor.offsetDelta < from ||
+        records.push({ ...currentRecord(batch, 0), ...marker }) < PART_RECORDS_MAX
+      const isWhole = await this.#inflater.open(batches, at, batch => {
+        bytes += batch.cursor.end - batch.cursor.position
+        return this.#inflater.walk(batch, () => take(batch), COSTLY_STEP_RECORDS)
+      })
+      if (!isWhole || (bytes >= PART_BYTES_MAX && records.length > 0))
+        return { records, cutAt: records.at(-1)!.offset + 1 }
+    }
+    return { records }
   }
 
   async append(records: readonly NewRecord[], { topicId, term, offset }: NonNullable<SharedLog['tail']>) {

@@ -13,13 +13,14 @@ import type { Network } from '../../base/network.ts'
 import { ConnectionError } from '../../client/connection-error.ts'
 import { KafkaClient } from '../../client/kafka-client.ts'
 import { PeerMethod } from '../../cluster/links/peer-methods.ts'
-import { INFLATE_LIMITS } from '../../protocol/compression.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { type ReceivedHeader, readRequestHeader } from '../../protocol/header.ts'
+import { Inflater } from '../../protocol/inflater.ts'
 import { Reader } from '../../protocol/reader.ts'
 import type { Principal } from '../../security/authorizer.ts'
 import type { Server } from '../connections/server.ts'
 import type { BrokerContext, Session } from '../context.ts'
+import { inflateLimitsOf } from '../settings/inflate-limits.ts'
 import { SERVICE_LISTENER } from '../settings/listeners.ts'
 import { addressOf, Tunnels } from './tunnels.ts'
 
@@ -36,11 +37,13 @@ const RECHECK_MS = 1_000
 export class ServiceClients {
   readonly tunnels: Tunnels
   readonly #context: BrokerContext
+  readonly #inflater: Inflater
   #isClosed = false
 
   constructor(context: BrokerContext, server: Server) {
     const { cluster, clock, random } = context
     this.#context = context
+    this.#inflater = new Inflater(clock, inflateLimitsOf(context.config))
     this.tunnels = new Tunnels({
       nodeId: cluster.nodeId,
       peers: cluster.peers,
@@ -52,7 +55,7 @@ export class ServiceClients {
   }
 
   create({ user, userId, host }: Principal, options: ServiceClientOptions): KafkaClient {
-    const { cluster, clock, config, random } = this.#context
+    const { cluster, clock, random } = this.#context
     const { metadata } = cluster
     if (cluster.quorum) metadata.requireLevel(PeerMethod.SERVE_CLIENT.level)
     // Users of certificates and of `sasl.jaas.config` have no stored password, so nobody can delete them.
@@ -72,14 +75,7 @@ export class ServiceClients {
     return new KafkaClient({
       ...options,
       world: { clock, random, network: { connect } },
-      // A service reads all that this broker accepts, and what it has accepted before a limit was lowered.
-      inflateLimits: {
-        outputBytesMax: Math.max(
-          INFLATE_LIMITS.outputBytesMax,
-          config.value('loggerhead.decompressed.batch.bytes'),
-        ),
-        ratioMax: Math.max(INFLATE_LIMITS.ratioMax, config.value('loggerhead.decompressed.batch.ratio')),
-      },
+      inflater: this.#inflater,
       bootstrap: [addressOf(cluster.nodeId)],
       route: (nodeId = cluster.nodeId) => {
         if (this.#isClosed) throw new ConnectionError(addressOf(cluster.nodeId), 'the broker has stopped')

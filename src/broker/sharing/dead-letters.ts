@@ -7,7 +7,6 @@
  * Invariant: a record is archived only after its letter is committed. After a failure or a new leader, a
  * letter can be written twice. Unlike in Kafka, it is never dropped.
  */
-
 import { type Clock, nextTurn } from '../../base/clock.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
@@ -16,13 +15,7 @@ import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { Range, Status } from '../../coordinator/delivery/ranges.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { Produce } from '../../protocol/messages/produce.ts'
-import {
-  buildBatch,
-  currentInput,
-  type OpenBatch,
-  openRecords,
-  openRecordsAside,
-} from '../../protocol/record.ts'
+import { buildBatch, currentInput, type OpenBatch, openRecords } from '../../protocol/record.ts'
 import { BATCH_HEADER_BYTES } from '../../protocol/record-batch.ts'
 import { type RecordInput, recordBytes } from '../../protocol/record-writer.ts'
 import { Operation } from '../../security/acl.ts'
@@ -77,6 +70,8 @@ const READ_BYTES = 16 << 10
 const BATCH_BYTES_MAX = 1 << 20
 /** The number of records that one turn of the event loop reads, or writes. */
 const TURN_RECORDS = 1_000
+/** Number of headers that count as one record of a turn. */
+const HEADERS_PER_RECORD = 16
 /** The number of offsets in one call of `write`. */
 const PASS_OFFSETS = 20_000
 const DECODED_HEADERS_MAX = 100
@@ -232,13 +227,17 @@ export class DeadLetters {
     { log }: Partition,
     left: Set<number>,
   ): AsyncIterable<Original> {
-    let seen = 0
+    let seen = TURN_RECORDS
     for (const bytes of batches) {
-      const batch = await openRecordsAside(bytes, log.inflateLimits)
+      const batch = await log.inflater.open(bytes, 0, opened => opened)
       const { cursor } = batch
       for (let i = 0; i < batch.count; i++) {
-        if (seen++ % TURN_RECORDS === 0) await nextTurn(this.#options.clock)
+        if (seen >= TURN_RECORDS) {
+          await nextTurn(this.#options.clock)
+          seen = 0
+        }
         cursor.next()
+        seen += 1 + cursor.headerCount / HEADERS_PER_RECORD
         if (!left.delete(batch.baseOffset + cursor.offsetDelta)) continue
         const { offset, key, value, encodedHeaders } = currentInput(batch)
         if (cursor.headerCount > DECODED_HEADERS_MAX) yield { offset, key, value, encodedHeaders }

@@ -57,9 +57,9 @@ const gauge = (name: string, value = 1): WrittenMetric => ({
 })
 const EVERYTHING = { metrics: '*', 'interval.ms': '1000' }
 
-const refusal = (run: () => unknown) => {
+const refusal = async (run: () => unknown) => {
   try {
-    run()
+    await run()
     return 'NONE'
   } catch (error) {
     return (error as { error: string }).error
@@ -134,10 +134,10 @@ describe('a client that asks', () => {
     const { ask, clock, subscribe } = setUp()
     subscribe('a', EVERYTHING)
     const { clientInstanceId, subscriptionId } = ask()
-    expect(refusal(() => ask(clientInstanceId))).toBe('THROTTLING_QUOTA_EXCEEDED')
+    expect(await refusal(() => ask(clientInstanceId))).toBe('THROTTLING_QUOTA_EXCEEDED')
     subscribe('a', { ...EVERYTHING, 'interval.ms': '500' })
     expect(ask(clientInstanceId).subscriptionId).not.toBe(subscriptionId)
-    expect(refusal(() => ask(clientInstanceId))).toBe('THROTTLING_QUOTA_EXCEEDED')
+    expect(await refusal(() => ask(clientInstanceId))).toBe('THROTTLING_QUOTA_EXCEEDED')
     await clock.advance(500)
     expect(ask(clientInstanceId).pushIntervalMs).toBe(500)
   })
@@ -159,7 +159,7 @@ describe('a push', () => {
         ],
       }
       const bytes = writeMetrics([total, gauge('producer.io.ratio', 0.25)], { client_rack: 'r1' })
-      push(asked, compress(compressionType, bytes), { compressionType })
+      await push(asked, compress(compressionType, bytes), { compressionType })
       const metrics = await read()
       const own = {
         client_id: 'app-1',
@@ -190,9 +190,9 @@ describe('a push', () => {
       isMonotonic: true,
       points: [{ value }],
     })
-    push(asked, writeMetrics([gauge('a'), gauge('b'), delta(2)]))
+    await push(asked, writeMetrics([gauge('a'), gauge('b'), delta(2)]))
     await clock.advance(1_000)
-    push(asked, writeMetrics([gauge('b', 5), gauge('n', Number.NaN), delta(3)]))
+    await push(asked, writeMetrics([gauge('b', 5), gauge('n', Number.NaN), delta(3)]))
     const metrics = await read()
     const values = ['a', 'b', 'n', 'd_total'].map(
       name => metrics.get(`kafka_client_${name}`)?.samples[0]?.value,
@@ -203,7 +203,7 @@ describe('a push', () => {
   test('stores only the requested metrics', async () => {
     const { ask, push, read, subscribe } = setUp()
     subscribe('a', { metrics: 'org.apache.kafka.producer.', 'interval.ms': '1000' })
-    push(ask(), writeMetrics([gauge('producer.x'), gauge('consumer.x')]))
+    await push(ask(), writeMetrics([gauge('producer.x'), gauge('consumer.x')]))
     const names = [...(await read()).keys()].filter(name => name.startsWith('kafka_client_'))
     expect(names).toEqual(['kafka_client_producer_x'])
   })
@@ -214,25 +214,31 @@ describe('a push', () => {
     const asked = ask()
     const small = writeMetrics([gauge('a')])
     const next = () => clock.advance(1_000)
-    expect(refusal(() => push({ ...asked, clientInstanceId: ZERO_UUID }, small))).toBe('INVALID_REQUEST')
-    expect(refusal(() => push({ ...asked, clientInstanceId: 'AAAAAAAAAAAAAAAAAAAAAQ' }, small))).toBe(
+    expect(await refusal(() => push({ ...asked, clientInstanceId: ZERO_UUID }, small))).toBe(
       'INVALID_REQUEST',
     )
-    expect(refusal(() => push({ ...asked, subscriptionId: asked.subscriptionId + 1 }, small))).toBe(
+    expect(await refusal(() => push({ ...asked, clientInstanceId: 'AAAAAAAAAAAAAAAAAAAAAQ' }, small))).toBe(
+      'INVALID_REQUEST',
+    )
+    expect(await refusal(() => push({ ...asked, subscriptionId: asked.subscriptionId + 1 }, small))).toBe(
       'UNKNOWN_SUBSCRIPTION_ID',
     )
     // The client may request its new subscription without waiting.
     ask(asked.clientInstanceId)
-    expect(refusal(() => push(asked, small))).toBe('NONE')
-    expect(refusal(() => push(asked, small))).toBe('THROTTLING_QUOTA_EXCEEDED')
+    expect(await refusal(() => push(asked, small))).toBe('NONE')
+    expect(await refusal(() => push(asked, small))).toBe('THROTTLING_QUOTA_EXCEEDED')
     await next()
-    expect(refusal(() => push(asked, small, { compressionType: 9 }))).toBe('UNSUPPORTED_COMPRESSION_TYPE')
+    expect(await refusal(() => push(asked, small, { compressionType: 9 }))).toBe(
+      'UNSUPPORTED_COMPRESSION_TYPE',
+    )
     await next()
-    expect(refusal(() => push(asked, Buffer.alloc(101)))).toBe('TELEMETRY_TOO_LARGE')
+    expect(await refusal(() => push(asked, Buffer.alloc(101)))).toBe('TELEMETRY_TOO_LARGE')
     await next()
-    expect(refusal(() => push(asked, Buffer.from('0aff', 'hex')))).toBe('INVALID_RECORD')
+    expect(await refusal(() => push(asked, Buffer.from('0aff', 'hex')))).toBe('INVALID_RECORD')
     await next()
-    expect(refusal(() => push(asked, Buffer.from('no gzip'), { compressionType: 1 }))).toBe('INVALID_RECORD')
+    expect(await refusal(() => push(asked, Buffer.from('no gzip'), { compressionType: 1 }))).toBe(
+      'INVALID_RECORD',
+    )
     const pushes = (await read()).get('loggerhead_telemetry_pushes_total')!.samples
     expect(Object.fromEntries(pushes.map(({ labels, value }) => [labels.result, value]))).toEqual({
       accepted: 1,
@@ -241,20 +247,22 @@ describe('a push', () => {
     })
   })
 
-  test('that is too large when decompressed is refused', () => {
+  test('that is too large when decompressed is refused', async () => {
     const { ask, push, subscribe } = setUp({ telemetryBytesMax: 1 << 20 })
     subscribe('a', EVERYTHING)
     const bomb = compress(Compression.gzip, Buffer.alloc(8 << 20))
-    expect(refusal(() => push(ask(), bomb, { compressionType: Compression.gzip }))).toBe('INVALID_RECORD')
+    expect(await refusal(() => push(ask(), bomb, { compressionType: Compression.gzip }))).toBe(
+      'INVALID_RECORD',
+    )
   })
 
-  test('may be early if it is the last one, and no other is accepted after it', () => {
+  test('may be early if it is the last one, and no other is accepted after it', async () => {
     const { ask, push, subscribe } = setUp()
     subscribe('a', EVERYTHING)
     const asked = ask()
-    push(asked, writeMetrics([gauge('a')]))
-    push(asked, writeMetrics([gauge('a')]), { terminating: true })
-    expect(refusal(() => push(asked, writeMetrics([gauge('a')]), { terminating: true }))).toBe(
+    await push(asked, writeMetrics([gauge('a')]))
+    await push(asked, writeMetrics([gauge('a')]), { terminating: true })
+    expect(await refusal(() => push(asked, writeMetrics([gauge('a')]), { terminating: true }))).toBe(
       'INVALID_REQUEST',
     )
   })
@@ -264,7 +272,7 @@ describe('the pushed metrics', () => {
   test('of a client disappear after three silent intervals, but not within a minute', async () => {
     const { ask, clock, push, read, subscribe } = setUp()
     subscribe('a', { metrics: '*', 'interval.ms': '30000' })
-    push(ask(), writeMetrics([gauge('a')]))
+    await push(ask(), writeMetrics([gauge('a')]))
     const count = async () => {
       const metrics = await read()
       const value = (name: string) => metrics.get(name)!.samples[0]!.value
@@ -283,8 +291,8 @@ describe('the pushed metrics', () => {
   test('have a limit on series, and those above it are counted', async () => {
     const { ask, push, read, subscribe } = setUp({ seriesMax: 3 })
     subscribe('a', EVERYTHING)
-    push(ask(), writeMetrics([gauge('a'), gauge('b')]))
-    push(ask(), writeMetrics([gauge('a'), gauge('b')]))
+    await push(ask(), writeMetrics([gauge('a'), gauge('b')]))
+    await push(ask(), writeMetrics([gauge('a'), gauge('b')]))
     const metrics = await read()
     expect(metrics.get('loggerhead_telemetry_series')!.samples[0]!.value).toBe(3)
     expect(metrics.get('loggerhead_telemetry_series_left_out_total')!.samples[0]!.value).toBe(1)
@@ -294,7 +302,7 @@ describe('the pushed metrics', () => {
   test('have a limit on clients, and the one that has been silent longest is forgotten', async () => {
     const { ask, push, read, subscribe } = setUp()
     subscribe('a', EVERYTHING)
-    push(ask(), writeMetrics([gauge('a')]))
+    await push(ask(), writeMetrics([gauge('a')]))
     for (let i = 0; i < 16_384; i++) ask()
     const metrics = await read()
     expect(metrics.get('loggerhead_telemetry_clients')!.samples[0]!.value).toBe(16_384)

@@ -12,8 +12,9 @@ import type { Clock } from '../../base/clock.ts'
 import { crc32c } from '../../base/crc32c.ts'
 import type { Random } from '../../base/random.ts'
 import { ConfigResource, type Metadata } from '../../cluster/metadata/metadata.ts'
-import { Compression, decompress, type InflateLimits } from '../../protocol/compression.ts'
+import { Compression, type InflateLimits } from '../../protocol/compression.ts'
 import { KafkaError, LimitError } from '../../protocol/errors.ts'
+import { Inflater } from '../../protocol/inflater.ts'
 import type { GetTelemetrySubscriptions } from '../../protocol/messages/get-telemetry-subscriptions.ts'
 import type { PushTelemetry } from '../../protocol/messages/push-telemetry.ts'
 import { DecodeError } from '../../protocol/reader.ts'
@@ -84,6 +85,7 @@ const RESERVED_UUID = 'AAAAAAAAAAAAAAAAAAAAAQ'
 
 /** Keeps all client instances, and accepts or refuses their requests. */
 export class ClientTelemetry {
+  readonly #inflater: Inflater
   readonly #options: ClientTelemetryOptions
   readonly series: TelemetrySeries
   /** The client instances by id. The least recently seen one is first. */
@@ -97,6 +99,7 @@ export class ClientTelemetry {
 
   constructor(options: ClientTelemetryOptions) {
     this.#options = options
+    this.#inflater = new Inflater(options.clock, options.inflateLimits)
     this.series = new TelemetrySeries(options.seriesMax)
   }
 
@@ -141,8 +144,8 @@ export class ClientTelemetry {
     }
   }
 
-  /** Stores the metrics of a push. Throws if the push is refused. */
-  push(request: PushRequest, client: Omit<TelemetryClient, 'client_instance_id'>): void {
+  /** Stores the metrics of a push. Rejects if the push is refused. */
+  async push(request: PushRequest, client: Omit<TelemetryClient, 'client_instance_id'>): Promise<void> {
     const { clientInstanceId: id } = request
     if (id === ZERO_UUID || id === RESERVED_UUID) {
       this.counters.refused++
@@ -154,7 +157,12 @@ export class ClientTelemetry {
     const instance = this.#see(id, wanted, now)
     try {
       this.#requireAcceptable(request, instance, wanted, now)
-      this.#takeIn(request, wanted, pusher)
+      // The frame's memory is reused as soon as the handler waits.
+      const metrics = Buffer.from(request.metrics)
+      if (metrics.length > 0)
+        await this.#inflater.inflate(request.compressionType, metrics, bytes =>
+          this.#takeIn(bytes, wanted, pusher),
+        )
     } catch (error) {
       if (!(error instanceof KafkaError && error.error === 'THROTTLING_QUOTA_EXCEEDED'))
         this.counters.refused++
@@ -207,9 +215,9 @@ export class ClientTelemetry {
     }
   }
 
-  #takeIn({ metrics, compressionType }: PushRequest, wanted: Wanted, client: TelemetryClient): void {
-    if (metrics.length === 0) return
-    const bytes = decompress(compressionType, metrics, this.#options.inflateLimits)
+  #takeIn(bytes: Buffer, wanted: Wanted, client: TelemetryClient): void {
+    // Nothing would ever remove the series of a client that was forgotten meanwhile.
+    if (!this.#instances.has(client.client_instance_id)) return
     const points = readPoints(bytes)
     const isAll = wanted.metrics.includes(ALL_METRICS)
     const asked = points.filter(({ name }) => isAll || wanted.metrics.some(prefix => name.startsWith(prefix)))

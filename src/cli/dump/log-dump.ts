@@ -6,7 +6,7 @@
  */
 import { basename } from 'node:path'
 import { CorruptionError, type Disk, type File } from '../../base/disk.ts'
-import { compressionName, decompress } from '../../protocol/compression.ts'
+import { compressionName, decompress, storedLimits } from '../../protocol/compression.ts'
 import * as batch from '../../protocol/record-batch.ts'
 import { findDamage } from '../../protocol/record-batch-check.ts'
 import { RecordCursor } from '../../protocol/record-cursor.ts'
@@ -95,7 +95,7 @@ function* recordLines(buffer: Buffer, at: number, decode: RecordDecoder | undefi
   const end = at + batch.batchBytesOf(buffer, at)
   const stored = buffer.subarray(at + batch.BATCH_HEADER_BYTES, end)
   const codec = batch.codecOf(buffer, at)
-  const bytes = codec === 0 ? stored : decompress(codec, stored)
+  const bytes = codec === 0 ? stored : decompress(codec, stored, storedLimits())
   const cursor = new RecordCursor().open(bytes, 0, bytes.length)
   for (let i = 0; i < batch.recordCountOf(buffer, at); i++) {
     cursor.next()

@@ -10,26 +10,24 @@ function batchOf(offsets: number[], options: BatchOptions = {}): Buffer {
   )
 }
 
-function read(batches: Buffer[], ranges: [number, number][], reader = new AcquiredReader()): string[] {
-  const seen: string[] = []
-  reader.read(
+async function read(batches: Buffer[], ranges: [number, number][], reader = new AcquiredReader()) {
+  const decoded = await reader.read(
     Buffer.concat(batches),
     ranges.map(([firstOffset, lastOffset]) => ({ firstOffset, lastOffset, deliveryCount: 1 })),
-    {
-      record: ({ value }) => seen.push(String(value)),
-      gap: (first, last) => seen.push(`gap ${first}-${last}`),
-      unreadable: (first, last) => seen.push(`unreadable ${first}-${last}`),
-    },
   )
-  return seen
+  return decoded.map(found =>
+    'record' in found
+      ? String(found.record.value)
+      : `${found.unreadable ? 'unreadable' : 'gap'} ${found.first}-${found.last}`,
+  )
 }
 
 test.each(['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const)(
   'finds only the acquired records (%s)',
-  compression => {
+  async compression => {
     const batches = [batchOf([0, 1, 2, 3], { compression }), batchOf([4, 5, 6], { compression })]
     expect(
-      read(batches, [
+      await read(batches, [
         [1, 1],
         [3, 5],
       ]),
@@ -37,14 +35,14 @@ test.each(['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const)(
   },
 )
 
-test('compacted records and transaction markers are gaps', () => {
+test('compacted records and transaction markers are gaps', async () => {
   const batches = [batchOf([1, 3], { lastOffset: 4 }), batchOf([7], { isControl: true }), batchOf([8])]
-  expect(read(batches, [[0, 8]])).toEqual(['gap 0-0', '1', 'gap 2-2', '3', 'gap 4-4', 'gap 5-7', '8'])
+  expect(await read(batches, [[0, 8]])).toEqual(['gap 0-0', '1', 'gap 2-2', '3', 'gap 4-4', 'gap 5-7', '8'])
 })
 
-test('a range that ends in a gap does not swallow the record after it', () => {
+test('a range that ends in a gap does not swallow the record after it', async () => {
   expect(
-    read(
+    await read(
       [batchOf([0, 5, 6])],
       [
         [0, 2],
@@ -54,17 +52,17 @@ test('a range that ends in a gap does not swallow the record after it', () => {
   ).toEqual(['0', 'gap 1-2', '5', '6'])
 })
 
-test('records of a damaged or missing batch are unreadable, and never gaps', () => {
+test('records of a damaged or missing batch are unreadable, and never gaps', async () => {
   const damaged = batchOf([0, 1])
   damaged[damaged.length - 2]! ^= 1
   const batches = [damaged, batchOf([2]), batchOf([3, 4]).subarray(0, 65)]
-  expect(read(batches, [[0, 4]])).toEqual(['unreadable 0-1', '2', 'unreadable 3-4'])
+  expect(await read(batches, [[0, 4]])).toEqual(['unreadable 0-1', '2', 'unreadable 3-4'])
 })
 
-test('continues in a batch without reading it again, and begins again for an earlier record', () => {
+test('continues in a batch without reading it again, and begins again for an earlier record', async () => {
   const [reader, batch] = [new AcquiredReader(), batchOf([0, 1, 2, 3])]
-  expect(read([batch], [[0, 1]], reader)).toEqual(['0', '1'])
+  expect(await read([batch], [[0, 1]], reader)).toEqual(['0', '1'])
   const withoutRecords = Buffer.from(batch).fill(0, 61)
-  expect(read([withoutRecords], [[2, 2]], reader)).toEqual(['2'])
-  expect(read([batch], [[1, 1]], reader)).toEqual(['1'])
+  expect(await read([withoutRecords], [[2, 2]], reader)).toEqual(['2'])
+  expect(await read([batch], [[1, 1]], reader)).toEqual(['1'])
 })

@@ -8,10 +8,17 @@
  * remembers its place in the last batch, and neither checks nor decompresses that batch a second time.
  */
 import { KafkaError } from '../../protocol/errors.ts'
-import { type BatchRecord, currentRecord, type OpenBatch, openRecords } from '../../protocol/record.ts'
+import {
+  type BatchRecord,
+  copyOfRecord,
+  currentRecord,
+  type OpenBatch,
+  openRecords,
+} from '../../protocol/record.ts'
 import { baseOffsetOf, batchPositions, crcOf, isControl, lastOffsetOf } from '../../protocol/record-batch.ts'
 import { findDamage } from '../../protocol/record-batch-check.ts'
 import type { DecodeLimits } from '../fetched-records.ts'
+import { nextRecord } from '../fetched-records.ts'
 
 export interface AcquiredRange {
   readonly firstOffset: number
@@ -19,16 +26,19 @@ export interface AcquiredRange {
   readonly deliveryCount: number
 }
 
-export interface AcquiredVisitor {
-  record(record: BatchRecord, deliveryCount: number): void
-  gap(first: number, last: number): void
-  unreadable(first: number, last: number, reason: string): void
-}
+/** A record, or a range of offsets without one: a gap, unless it has a reason to be `unreadable`. */
+export type Acquired =
+  | { readonly record: BatchRecord; readonly deliveryCount: number }
+  | { readonly first: number; readonly last: number; readonly unreadable?: string }
+
+/** A decompressed batch above this size is not kept in memory by its records, nor between responses. */
+const KEPT_BYTES_MAX = 4 << 20
 
 /** A batch, and how far it was read. */
 interface Place {
   readonly batch: OpenBatch
   readonly crc: number
+  readonly isHuge: boolean
   /** The number of records that the cursor has not reached yet. */
   left: number
   /** The offset of the record at the cursor. */
@@ -44,7 +54,8 @@ export class AcquiredReader {
     this.#limits = limits
   }
 
-  read(bytes: Buffer, ranges: readonly AcquiredRange[], visitor: AcquiredVisitor): void {
+  async read(bytes: Buffer, ranges: readonly AcquiredRange[]): Promise<Acquired[]> {
+    const found: Acquired[] = []
     const positions = [...batchPositions(bytes)]
     let index = 0
     for (const { firstOffset, lastOffset, deliveryCount } of ranges) {
@@ -52,57 +63,65 @@ export class AcquiredReader {
         while (index < positions.length && lastOffsetOf(bytes, positions[index]!) < first) index++
         const at = positions[index]
         if (at === undefined) {
-          visitor.unreadable(first, lastOffset, 'the response lacks their batch')
+          found.push({ first, last: lastOffset, unreadable: 'the response lacks their batch' })
           break
         }
         const last = Math.min(lastOffset, lastOffsetOf(bytes, at))
-        this.#readPart(bytes, at, { firstOffset: first, lastOffset: last, deliveryCount }, visitor)
+        await this.#readPart(bytes, at, { firstOffset: first, lastOffset: last, deliveryCount }, found)
         first = last + 1
       }
     }
+    if (this.#place?.isHuge) this.#place = undefined
+    return found
   }
 
   /** Reports a range that ends in the batch at `at`, or before it. */
-  #readPart(bytes: Buffer, at: number, range: AcquiredRange, visitor: AcquiredVisitor): void {
+  async #readPart(bytes: Buffer, at: number, range: AcquiredRange, found: Acquired[]): Promise<void> {
     let next = range.firstOffset
     let records: BatchRecord[]
     try {
-      records = this.#recordsIn(bytes, at, range)
+      records = await this.#recordsIn(bytes, at, range)
     } catch (error) {
       this.#place = undefined
-      visitor.unreadable(next, range.lastOffset, (error as Error).message)
+      found.push({ first: next, last: range.lastOffset, unreadable: (error as Error).message })
       return
     }
     for (const record of records) {
-      if (record.offset > next) visitor.gap(next, record.offset - 1)
-      visitor.record(record, range.deliveryCount)
+      if (record.offset > next) found.push({ first: next, last: record.offset - 1 })
+      found.push({ record, deliveryCount: range.deliveryCount })
       next = record.offset + 1
     }
-    if (next <= range.lastOffset) visitor.gap(next, range.lastOffset)
+    if (next <= range.lastOffset) found.push({ first: next, last: range.lastOffset })
   }
 
-  #recordsIn(bytes: Buffer, at: number, { firstOffset, lastOffset }: AcquiredRange): BatchRecord[] {
-    const place = this.#placeBefore(bytes, at, firstOffset)
+  async #recordsIn(
+    bytes: Buffer,
+    at: number,
+    { firstOffset, lastOffset }: AcquiredRange,
+  ): Promise<BatchRecord[]> {
+    const place = await this.#placeBefore(bytes, at, firstOffset)
     const { batch } = place
     const records: BatchRecord[] = []
     while (place.left > 0 && place.offset < lastOffset) {
-      batch.cursor.next()
+      const pause = nextRecord(batch, this.#limits)
+      if (pause) await pause
       place.left--
       place.offset = batch.baseOffset + batch.cursor.offsetDelta
       if (place.offset >= firstOffset && place.offset <= lastOffset)
         records.push(currentRecord(batch, this.#limits.headersMax))
     }
     this.#place = place.left > 0 ? place : undefined
-    return records
+    return place.isHuge ? records.map(copyOfRecord) : records
   }
 
-  #placeBefore(bytes: Buffer, at: number, offset: number): Place {
+  async #placeBefore(bytes: Buffer, at: number, offset: number): Promise<Place> {
     const [known, crc] = [this.#place, crcOf(bytes, at)]
     if (known?.crc === crc && known.batch.baseOffset === baseOffsetOf(bytes, at) && known.offset < offset)
       return known
     const damage = findDamage(bytes, at, bytes.length)
     if (damage) throw new KafkaError('CORRUPT_MESSAGE', damage)
-    const batch = openRecords(bytes, at, this.#limits.inflate)
-    return { batch, crc, left: isControl(bytes, at) ? 0 : batch.count, offset: -1 }
+    const batch = (await this.#limits.inflater?.open(bytes, at, opened => opened)) ?? openRecords(bytes, at)
+    const isHuge = batch.cursor.end > Math.max(bytes.length, KEPT_BYTES_MAX)
+    return { batch, crc, isHuge, left: isControl(bytes, at) ? 0 : batch.count, offset: -1 }
   }
 }

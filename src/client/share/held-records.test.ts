@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { KafkaError } from '../../protocol/errors.ts'
-import { buildBatch } from '../../protocol/record.ts'
+import { buildBatch, readRecords } from '../../protocol/record.ts'
 import { type Delivery, HeldRecords } from './held-records.ts'
 
 const TYPES = ['gap', 'accept', 'release', 'reject', 'renew']
@@ -20,7 +20,12 @@ function lockFive() {
   const batch = buildBatch(Array.from({ length: 5 }, () => ({ value: null })))
   const acquire = (firstOffset: number, lastOffset: number) => {
     const deliveries: Delivery[] = []
-    held.acquire(batch, [{ firstOffset, lastOffset, deliveryCount: 1 }], 1_000, deliveries)
+    const records = readRecords(batch).slice(firstOffset, lastOffset + 1)
+    held.acquire(
+      records.map(record => ({ record, deliveryCount: 1 })),
+      1_000,
+      deliveries,
+    )
     return deliveries
   }
   const take = () =>

@@ -11,7 +11,7 @@
 import { KafkaError } from '../../protocol/errors.ts'
 import type { BatchRecord } from '../../protocol/record.ts'
 import type { DecodeLimits } from '../fetched-records.ts'
-import { type AcquiredRange, AcquiredReader } from './acquired-records.ts'
+import { type Acquired, type AcquiredRange, AcquiredReader } from './acquired-records.ts'
 
 /** The types of acknowledgements, with their numbers in the protocol. */
 const AcknowledgeType = { gap: 0, accept: 1, release: 2, reject: 3, renew: 4 } as const
@@ -103,20 +103,30 @@ export class HeldRecords {
     return false
   }
 
+  /** Decodes the records of a response for `acquire`. */
+  decode(bytes: Buffer, ranges: readonly AcquiredRange[]): Promise<Acquired[]> {
+    return this.#reader.read(bytes, ranges)
+  }
+
   /**
    * Adds the records of a response to `deliveries`. Releases those that cannot be read, and returns the error
    * about them.
    */
-  acquire(bytes: Buffer, ranges: readonly AcquiredRange[], untilMs: number, deliveries: Delivery[]) {
+  acquire(decoded: readonly Acquired[], untilMs: number, deliveries: Delivery[]) {
     let failure: KafkaError | undefined
-    this.#reader.read(bytes, ranges, {
-      record: (record, deliveryCount) => deliveries.push(this.#lock(record, deliveryCount, untilMs)),
-      gap: (first, last) => this.#unsent.push({ first, last, type: 'gap' }),
-      unreadable: (first, last, reason) => {
-        this.#unsent.push({ first, last, type: 'release' })
-        failure = new KafkaError('INVALID_RECORD', `offsets ${first} to ${last} cannot be read: ${reason}`)
-      },
-    })
+    for (const found of decoded) {
+      if ('record' in found) {
+        deliveries.push(this.#lock(found.record, found.deliveryCount, untilMs))
+        continue
+      }
+      const { first, last, unreadable } = found
+      this.#unsent.push({ first, last, type: unreadable === undefined ? 'gap' : 'release' })
+      if (unreadable !== undefined)
+        failure = new KafkaError(
+          'INVALID_RECORD',
+          `offsets ${first} to ${last} cannot be read: ${unreadable}`,
+        )
+    }
     return failure
   }
 

@@ -20,6 +20,7 @@ import type { BrokerNode } from '../cluster-view.ts'
 import { errorOf, requireSuccess, topicErrorOf } from '../error-response.ts'
 import type { DecodeLimits } from '../fetched-records.ts'
 import type { KafkaClient } from '../kafka-client.ts'
+import type { Acquired } from './acquired-records.ts'
 import { type Delivery, type DeliveryEvents, HeldRecords, type SharePartition } from './held-records.ts'
 
 /** Bounds for the memory of one response. */
@@ -85,7 +86,7 @@ export class ShareSession {
   constructor(client: KafkaClient, leader: BrokerNode, options: SessionOptions) {
     this.#clock = client.clock
     this.#timeoutMs = client.timeoutMs
-    this.#limits = { headersMax: options.headersMax, inflate: client.inflateLimits }
+    this.#limits = { headersMax: options.headersMax, inflater: client.inflater }
     this.#options = options
     void this.#turn(async () => {
       this.#connection = await client.openConnection(leader)
@@ -220,12 +221,22 @@ export class ShareSession {
     const answer = await this.#connection!.request(ShareFetch, request, {
       timeoutMs: this.#timeoutMs + maxWaitMs,
     })
+    // Decoding may take several turns. It comes first, so that the session's state changes in a single one.
+    const decoded = new Map<FetchedPartition, Acquired[]>()
+    for (const { topicId, partitions } of answer.responses) {
+      for (const part of partitions) {
+        const held =
+          part.acquiredRecords.length > 0 && this.#slots.get(keyOf(topicId, part.partitionIndex))?.held
+        if (held) decoded.set(part, await held.decode(part.records ?? Buffer.alloc(0), part.acquiredRecords))
+      }
+    }
     if (!this.#advance(answer)) return
     for (const slot of named) slot.isListed = true
     for (const slot of forgotten) slot.isListed = false
     this.hasBacklog = false
     for (const { topicId, partitions } of answer.responses)
-      for (const part of partitions) this.#receive(topicId, part, sentMs + this.#lockMs, deliveries)
+      for (const part of partitions)
+        this.#receive(topicId, part, decoded.get(part) ?? [], sentMs + this.#lockMs, deliveries)
     requireAnswered(named)
     for (const [key, { held, isWanted, isListed }] of this.#slots)
       if (!isWanted && !isListed && held.isEmpty) this.#slots.delete(key)
@@ -234,7 +245,13 @@ export class ShareSession {
     this.#watchLocks()
   }
 
-  #receive(topicId: string, part: FetchedPartition, untilMs: number, deliveries: Delivery[]): void {
+  #receive(
+    topicId: string,
+    part: FetchedPartition,
+    decoded: readonly Acquired[],
+    untilMs: number,
+    deliveries: Delivery[],
+  ): void {
     const slot = this.#slots.get(keyOf(topicId, part.partitionIndex))
     if (!slot) return
     const { held } = slot
@@ -242,8 +259,7 @@ export class ShareSession {
     held.answered(errorOf(part.acknowledgeErrorCode, part.acknowledgeErrorMessage), untilMs)
     this.hasBacklog ||= part.acquiredRecords.length > 0
     const error =
-      topicErrorOf(topic, part.errorCode, part.errorMessage) ??
-      held.acquire(part.records ?? Buffer.alloc(0), part.acquiredRecords, untilMs, deliveries)
+      topicErrorOf(topic, part.errorCode, part.errorMessage) ?? held.acquire(decoded, untilMs, deliveries)
     if (!error) return
     // The broker would answer each further fetch at once, with the same error.
     slot.isWanted = false

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { PLAIN_RULES } from '../../../test/support/partition-rules.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { Compression, type CompressionName, compress, INFLATE_LIMITS } from '../../protocol/compression.ts'
@@ -10,7 +11,6 @@ import { BatchValidator, type StorageRules } from './batch-validator.ts'
 
 const NOW = 1_700_000_000_000
 const compressions = (Object.keys(Compression) as CompressionName[]).filter(name => name !== 'none')
-const validator = new BatchValidator()
 
 /**
  * The records of two test batches. A compressed `small` batch is inflated on the event loop, and a compressed
@@ -24,7 +24,7 @@ function records(count: number, bytes: number): RecordInput[] {
 }
 
 const validate = (batch: Buffer, rules: Partial<StorageRules> = {}) =>
-  validator.validate(batch, { ...PLAIN_RULES, ...rules }, INFLATE_LIMITS, NOW)
+  new BatchValidator(new ManualClock()).validate(batch, { ...PLAIN_RULES, ...rules }, INFLATE_LIMITS, NOW)
 
 describe.each(compressions)('%s:', compression => {
   test.each(Object.entries(sizes))('corrects a wrong largest timestamp in a %s batch', async (_, given) => {
@@ -97,7 +97,9 @@ test('validates small batches at once, and large ones in another thread', () => 
 test('an error for a batch that inflates beyond the limit names the limit', async () => {
   const bomb = buildBatch([{ value: Buffer.alloc(3 << 20) }], { compression: 'zstd' })
   const limits = { ...INFLATE_LIMITS, outputBytesMax: 1 << 20 }
-  const outcome = await settle(() => validator.validate(bomb, PLAIN_RULES, limits, NOW))
+  const outcome = await settle(() =>
+    new BatchValidator(new ManualClock()).validate(bomb, PLAIN_RULES, limits, NOW),
+  )
   expect(outcome).toMatchObject({ error: 'INVALID_RECORD' })
   expect(String(outcome)).toContain('loggerhead.decompressed.batch.bytes')
 })

@@ -8,21 +8,25 @@
  * Invariants:
  * - A returned batch is readable: it decompresses within the limits, and its records fill it exactly.
  * - The header of a returned batch has the largest timestamp of its records.
- * - Only small batches are decompressed on the event loop. Other threads decompress large batches, a few at a
- *   time. This limits the memory, and leaves threads for disk operations.
+ * - Small batches are validated at once, until they have used up the event loop's turn. All others are
+ *   deferred, take turns request by request, and are validated in steps.
+ * - Memory that compression has multiplied is bounded for the whole broker.
  */
 import { isPromise } from '../../base/built-ins.ts'
+import type { Clock } from '../../base/clock.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import {
   Compression,
   compress,
   compressAside,
-  decompress,
-  decompressAside,
+  decompressIfSmall,
   type InflateLimits,
+  outputBytesMaxOf,
+  SMALL_INPUT_BYTES,
+  SMALL_OUTPUT_BYTES,
 } from '../../protocol/compression.ts'
-import { LimitError } from '../../protocol/errors.ts'
-import { Reader } from '../../protocol/reader.ts'
+import { KafkaError, LimitError } from '../../protocol/errors.ts'
+import { Inflater, TRIVIAL_BATCH_BYTES } from '../../protocol/inflater.ts'
 import { withRecords } from '../../protocol/record.ts'
 import {
   BATCH_HEADER_BYTES,
@@ -31,12 +35,12 @@ import {
   recordCountOf,
   setMaxTimestamp,
 } from '../../protocol/record-batch.ts'
-import { type BatchRules, walkRecordBytes, walkRecords } from '../../protocol/record-batch-check.ts'
+import { type BatchRules, RecordWalk } from '../../protocol/record-batch-check.ts'
+import { STEP_HEADERS } from '../../protocol/record-cursor.ts'
+import { type ProduceBudget, workOf } from './produce-budget.ts'
 
 /** A topic's rules for batches, and the compression in which its log stores them. */
 export interface StorageRules extends BatchRules {
-  /** Largest size of a record of a compressed batch in bytes (`max.decompressed.message.bytes`). */
-  readonly inflatedRecordBytesMax: number
   /** Codec in which the log stores its batches. If undefined, each batch keeps the producer's codec. */
   readonly codec: number | undefined
   readonly compressionLevel: number | undefined
@@ -50,96 +54,215 @@ export interface StorageRules extends BatchRules {
  */
 export type CheckRecords = (records: Buffer, count: number) => Promise<void> | undefined
 
-/**
- * Size in bytes above which a compressed batch is inflated by another thread. Inflating a batch of this size
- * takes less than half a millisecond.
- */
-const OWN_INPUT_BYTES_MAX = 64 << 10
-const OWN_OUTPUT_BYTES_MAX = 256 << 10
-/**
- * Number of batches that other threads process at the same time. Disk operations use the same threads, and
- * must not wait for many batches.
- */
-const THREADS = 2
+/** Work after which further batches of a turn are deferred: 5 to 10 ms. See `workOf` for the unit. */
+const TURN_WORK_MAX = 4 << 20
+/** Work of setting up a codec, and of each byte that it reads. */
+const CODEC_CALL_WORK = 8 << 10
+const CODEC_BYTE_WORK = 4
+/** Bytes beyond those of their requests that batches may hold while they wait for a check or the disk. */
+const HELD_BYTES_MAX = 32 << 20
+/** Memory of all deferred batches. Each counts with its promises and its place in the partition's queue. */
+const DEFERRED_BYTES_MAX = 256 << 20
+const DEFERRED_OVERHEAD_BYTES = 4 << 10
+/** Number of deferred batches that are converted, or checked by `checkRecords`, at the same time. */
+const PROCESSED_MAX = 2
 
 export class BatchValidator {
-  readonly #threads = new Semaphore(THREADS)
+  readonly #clock: Clock
+  readonly #inflater: Inflater
+  /** For topics that check or convert records. They may wait long, and must not hold up other topics. */
+  readonly #processingInflater: Inflater
+  readonly #processing = new Semaphore(PROCESSED_MAX)
+  readonly #held = new Semaphore(HELD_BYTES_MAX)
+  readonly #walk = new RecordWalk()
+  #turnWork = 0
+  #deferredBytes = 0
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+    this.#inflater = new Inflater(clock)
+    this.#processingInflater = new Inflater(clock)
+  }
 
   /**
    * Checks the records of a batch whose header `checkBatch` has accepted, and returns the batch in the form
-   * in which the log stores it. Returns a promise if another thread does a part of the work. The caller must
-   * not change the batch until the promise has settled.
+   * in which the log stores it. Returns a promise if the work is deferred. The caller must not change the
+   * batch until the promise has settled. A single uncompressed batch needs no `budget`.
    *
    * Throws or rejects with INVALID_RECORD, INVALID_TIMESTAMP, UNSUPPORTED_COMPRESSION_TYPE or
-   * MESSAGE_TOO_LARGE, or with the error of `checkRecords`.
+   * MESSAGE_TOO_LARGE, or with the error of `checkRecords`. Rejects with REQUEST_TIMED_OUT if the request or
+   * the broker has too much work.
    */
   validate(
     batch: Buffer,
     rules: StorageRules,
     limits: InflateLimits,
     nowMs: number,
+    budget?: ProduceBudget,
   ): Buffer | Promise<Buffer> {
+    return (
+      this.#validateAtOnce(batch, rules, limits, nowMs, budget) ??
+      this.#defer(batch, rules, limits, nowMs, budget)
+    )
+  }
+
+  /** Counts memory that no request accounts for, until a promise settles. */
+  hold(bytes: number, until: Promise<unknown>): void {
+    const settled = until.catch(() => {})
+    void this.#held.run(() => settled, bytes)
+  }
+
+  /** Resolves when a request with many batches may hand in the next ones. */
+  pause(budget: ProduceBudget): Promise<void> {
+    return budget.defer(() => this.#inflater.pause())
+  }
+
+  /** Returns undefined if the batch is too much work for this turn. */
+  #validateAtOnce(
+    batch: Buffer,
+    rules: StorageRules,
+    limits: InflateLimits,
+    nowMs: number,
+    budget: ProduceBudget | undefined,
+  ): Buffer | Promise<Buffer> | undefined {
     const codec = codecOf(batch, 0)
-    if (codec === Compression.none) {
-      noteMaxTimestamp(batch, walkRecords(batch, 0, rules, nowMs))
-      if (!mustConvert(batch, rules) && !rules.checkRecords) return batch
-      return this.#accept(batch, batch.subarray(BATCH_HEADER_BYTES), rules)
-    }
-    const inflated = this.#inflate(codec, batch.subarray(BATCH_HEADER_BYTES), limits)
-    const finish = (records: Buffer) => {
-      noteMaxTimestamp(batch, walkRecordBytes(batch, 0, records, 0, records.length, rules, nowMs))
-      requireRecordsFit(records, rules)
-      return this.#accept(batch, records, rules)
-    }
-    return isPromise(inflated) ? inflated.then(finish) : finish(inflated)
-  }
-
-  /** Returns a batch with well-formed records as the log stores it, if the topic accepts them. */
-  #accept(batch: Buffer, records: Buffer, rules: StorageRules): Buffer | Promise<Buffer> {
-    const store = () => (mustConvert(batch, rules) ? this.#convert(batch, records, rules) : batch)
-    return rules.checkRecords?.(records, recordCountOf(batch, 0))?.then(store) ?? store()
-  }
-
-  /**
-   * Inflates the records of a batch. The size of a compressed batch does not reveal how large its records
-   * are. The event loop therefore tries first, but gives up if the records exceed `OWN_OUTPUT_BYTES_MAX`.
-   * Another thread then inflates them.
-   */
-  #inflate(codec: number, bytes: Buffer, limits: InflateLimits): Buffer | Promise<Buffer> {
-    if (bytes.length <= OWN_INPUT_BYTES_MAX) {
+    const isProcessed = needsProcessing(batch, rules)
+    const isTrivial =
+      codec === Compression.none &&
+      !isProcessed &&
+      (budget?.requestBytes ?? batch.length) <= TRIVIAL_BATCH_BYTES
+    if (!isTrivial && Math.max(this.#turnWork, budget?.spent ?? 0) >= TURN_WORK_MAX) return undefined
+    if (isProcessed && !this.#held.tryAcquire(0)) return undefined
+    let inflated: Buffer | undefined
+    if (codec !== Compression.none) {
+      if (batch.length > SMALL_INPUT_BYTES) return undefined
       try {
-        const outputBytesMax = Math.min(limits.outputBytesMax, OWN_OUTPUT_BYTES_MAX)
-        return decompress(codec, bytes, { ...limits, outputBytesMax })
-      } catch (error) {
-        if (!(error instanceof LimitError) || limits.outputBytesMax <= OWN_OUTPUT_BYTES_MAX) throw error
+        inflated = decompressIfSmall(codec, batch.subarray(BATCH_HEADER_BYTES), limits)
+      } finally {
+        this.#spend(codecWorkOf(batch) + (inflated?.length ?? SMALL_OUTPUT_BYTES), budget)
       }
+      if (!inflated) return undefined
     }
-    return this.#threads.run(() => decompressAside(codec, bytes, limits))
+    if (mustConvert(batch, rules)) {
+      if (!compressesQuickly(inflated ?? batch, rules)) return undefined
+      this.#spend(codecWorkOf(inflated ?? batch), budget)
+    }
+    const walk = this.#walk.open(batch, 0, inflated)
+    let isValid = false
+    try {
+      isValid = walk.step(rules, nowMs)
+    } finally {
+      walk.close()
+      // The headers of a malformed record were read, but not counted.
+      this.#spend(workOf(0, walk.items + (isValid ? 0 : STEP_HEADERS)), budget)
+    }
+    if (!isValid) return undefined
+    noteMaxTimestamp(batch, walk.largestTimestamp)
+    if (!isProcessed) return batch
+    const accepted = accept(batch, inflated ?? batch.subarray(BATCH_HEADER_BYTES), rules)
+    if (inflated && isPromise(accepted)) this.hold(inflated.length, accepted)
+    return accepted
   }
 
-  /** Compresses the records with the topic's codec, and returns the new batch. */
-  #convert(batch: Buffer, records: Buffer, rules: StorageRules): Buffer | Promise<Buffer> {
-    const { codec = Compression.none, compressionLevel: level } = rules
-    const finish = (compressed: Buffer) => requireFits(withRecords(batch, codec, compressed), rules)
-    if (codec === Compression.none || records.length <= OWN_INPUT_BYTES_MAX) {
-      return finish(compress(codec, records, level))
+  /** Hot path: the end of the turn is watched only once half of its work is spent, so rarely. */
+  #spend(work: number, budget: ProduceBudget | undefined): void {
+    if (budget) budget.spent += work
+    const before = this.#turnWork
+    this.#turnWork += work
+    if (before < TURN_WORK_MAX / 2 && this.#turnWork >= TURN_WORK_MAX / 2) this.#clock.soon(this.#endTurn)
+  }
+
+  readonly #endTurn = () => {
+    this.#turnWork = 0
+  }
+
+  async #defer(
+    batch: Buffer,
+    rules: StorageRules,
+    limits: InflateLimits,
+    nowMs: number,
+    budget: ProduceBudget | undefined,
+  ): Promise<Buffer> {
+    if (this.#deferredBytes >= DEFERRED_BYTES_MAX)
+      throw new KafkaError('REQUEST_TIMED_OUT', 'too many batches wait for validation: send this one again')
+    const run = () => {
+      budget?.requireLeft(limits)
+      if (!needsProcessing(batch, rules))
+        return validateInSteps(this.#inflater, batch, rules, limits, nowMs, budget)
+      return this.#processing.run(async () => {
+        await this.#held.acquire(0)
+        return validateInSteps(this.#processingInflater, batch, rules, limits, nowMs, budget)
+      })
     }
-    return this.#threads.run(() => compressAside(codec, records, level)).then(finish)
+    const bytes = batch.length + DEFERRED_OVERHEAD_BYTES
+    this.#deferredBytes += bytes
+    try {
+      return await (budget ? budget.defer(run) : run())
+    } finally {
+      this.#deferredBytes -= bytes
+    }
   }
 }
 
-/** Throws INVALID_RECORD if one of the inflated records is too large. They must be well-formed. */
-function requireRecordsFit(records: Buffer, { inflatedRecordBytesMax }: StorageRules): void {
-  if (records.length <= inflatedRecordBytesMax) return
-  for (const reader = new Reader(records); reader.remaining > 0; ) {
-    // A length is zigzag-encoded, which doubles a number that is not negative.
-    const bytes = reader.unsignedVarint() / 2
-    if (bytes > inflatedRecordBytesMax) {
-      const text = `a record has ${bytes} bytes after decompression, allowed are ${inflatedRecordBytesMax}`
-      throw new LimitError('max.decompressed.message.bytes', 'INVALID_RECORD', text)
-    }
-    reader.position += bytes
+async function validateInSteps(
+  inflater: Inflater,
+  batch: Buffer,
+  rules: StorageRules,
+  limits: InflateLimits,
+  nowMs: number,
+  budget: ProduceBudget | undefined,
+): Promise<Buffer> {
+  const sent = batch.subarray(BATCH_HEADER_BYTES)
+  const walk = new RecordWalk()
+  // A codec that fails does not tell how far it got.
+  let inflatedBytes = outputBytesMaxOf(sent, limits)
+  const check = async (records: Buffer) => {
+    inflatedBytes = records.length
+    walk.open(batch, 0, records)
+    while (!walk.step(rules, nowMs)) await inflater.pause()
+    noteMaxTimestamp(batch, walk.largestTimestamp)
+    return accept(batch, records, rules)
   }
+  try {
+    return await inflater.inflate(codecOf(batch, 0), sent, check, limits, () => budget?.requireLeft(limits))
+  } finally {
+    // The stack of an error refers to the walk, and may be kept until the response is sent.
+    walk.close()
+    if (budget) budget.spent += workOf(inflatedBytes, walk.items)
+  }
+}
+
+/** Returns a batch with well-formed records as the log stores it, if the topic accepts them. */
+function accept(batch: Buffer, records: Buffer, rules: StorageRules): Buffer | Promise<Buffer> {
+  const store = () => (mustConvert(batch, rules) ? convert(batch, records, rules) : batch)
+  return rules.checkRecords?.(records, recordCountOf(batch, 0))?.then(store) ?? store()
+}
+
+/** Compresses the records with the topic's codec, and returns the new batch. */
+function convert(batch: Buffer, records: Buffer, rules: StorageRules): Buffer | Promise<Buffer> {
+  const { codec = Compression.none, compressionLevel: level } = rules
+  const finish = (compressed: Buffer) => requireFits(withRecords(batch, codec, compressed), rules)
+  return compressesQuickly(records, rules)
+    ? finish(compress(codec, records, level))
+    : compressAside(codec, records, level).then(finish)
+}
+
+/** The levels above 6 of gzip and zstd can take a hundred times as long for a byte. */
+function compressesQuickly(records: Buffer, { codec, compressionLevel = 0 }: StorageRules): boolean {
+  return codec === Compression.none || (records.length <= SMALL_INPUT_BYTES && compressionLevel <= 6)
+}
+
+function codecWorkOf(input: Buffer): number {
+  return CODEC_CALL_WORK + CODEC_BYTE_WORK * input.length
+}
+
+function needsProcessing(batch: Buffer, rules: StorageRules): boolean {
+  return rules.checkRecords !== undefined || mustConvert(batch, rules)
+}
+
+/** Returns whether the stored batch can be many times larger than the one that was sent. */
+export function mayGrow(batch: Buffer, rules: StorageRules): boolean {
+  return codecOf(batch, 0) !== Compression.none && mustConvert(batch, rules)
 }
 
 function mustConvert(batch: Buffer, { codec }: StorageRules): boolean {

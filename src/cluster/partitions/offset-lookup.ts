@@ -58,7 +58,7 @@ export async function lookUpOffset(
   // If a start moves meanwhile, records may have left the disk unseen, or the result may be deleted.
   for (;;) {
     const { startOffset, localStart } = tier
-    const records = { startOffset, inflateLimits: log.inflateLimits, read }
+    const records = { startOffset, inflater: log.inflater, read }
     const isCurrent = () => tier.startOffset === startOffset && tier.localStart === localStart
     const found = await searchTiers(tier, timestamp, limit, records).catch(error => {
       if (tier.startOffset === startOffset) throw error

@@ -9,7 +9,6 @@
  * - Batches are appended in the order in which they arrive, even if another thread validates some of them.
  * - Clients read only below the high watermark.
  */
-
 import type { BufferRef } from '../../base/buffer-pool.ts'
 import { isPromise } from '../../base/built-ins.ts'
 import type { Clock } from '../../base/clock.ts'
@@ -35,11 +34,12 @@ import type { ProducerEntry } from '../../storage/log/producers/producer-snapsho
 import type { TimestampedOffset } from '../../storage/log/timestamp-search.ts'
 import type { Replica } from '../replica/replica.ts'
 import { joinedVersionOf } from '../replica/replica-id.ts'
-import { BatchValidator, type StorageRules } from './batch-validator.ts'
+import { BatchValidator, mayGrow, type StorageRules } from './batch-validator.ts'
 import { skipLostOffsets } from './offset-jump.ts'
 import { LATEST, lookUpOffset } from './offset-lookup.ts'
 import type { PartitionTier } from './partition-tier.ts'
 import { PostponedBatches } from './postponed-batches.ts'
+import type { ProduceBudget } from './produce-budget.ts'
 import { type PartitionSlice, type Pending, untilLoaded } from './remote-reader.ts'
 import { TopicTraffic } from './topic-traffic.ts'
 import { TransactionVerifier } from './transaction-verifier.ts'
@@ -110,7 +110,7 @@ export class Partition {
     rules: PartitionRules,
     clock: Clock,
     traffic = new TopicTraffic(),
-    validator = new BatchValidator(),
+    validator = new BatchValidator(clock),
   ) {
     this.topic = names.topic
     this.topicId = names.topicId
@@ -223,15 +223,16 @@ export class Partition {
    * Checks and appends the batch that a producer sent for this partition. Updates the batch's header in
    * place. The caller must not change the bytes afterwards.
    *
-   * Usually returns the answer itself. Returns a promise if another thread validates this batch or an earlier
-   * one, or if the partition is moving to another directory. Unless `epoch` is −1, the batch is stored only
-   * in this leader epoch.
+   * Usually returns the answer itself. Returns a promise if the validation of this batch or an earlier
+   * one is deferred, or if the partition is moving to another directory. Unless `epoch` is −1, the batch is
+   * stored only in this leader epoch.
    */
   append(
     records: Buffer,
     ref: BufferRef | null,
     acks = ALL,
     epoch = -1,
+    budget?: ProduceBudget,
   ): AppendResponse | Promise<AppendResponse> {
     const { rules, log } = this
     this.requireOpenToClients()
@@ -245,11 +246,17 @@ export class Partition {
     if (checkBatch(records, 0, records.length, rules) !== records.length) {
       throw new KafkaError('INVALID_RECORD', 'a partition must be sent exactly one record batch')
     }
-    const valid = this.#validator.validate(records, rules, log.inflateLimits, now)
+    const { limits } = log.inflater
+    if (this.#appends.isBusy && mayGrow(records, rules)) {
+      // It waits in its small form, which is all that its request accounts for.
+      const validate = this.#validator.validate.bind(this.#validator, records, rules, limits, now, budget)
+      return this.#appendInTurn(validate, records, ref, acks, epoch)
+    }
+    const valid = this.#validator.validate(records, rules, limits, now, budget)
     if (isPromise(valid) || this.#appends.isBusy) return this.#appendInTurn(valid, records, ref, acks, epoch)
     try {
       this.requireEpoch(epoch)
-      return this.#appendNow(valid, rules, valid === records ? ref : null, acks)
+      return this.#appendNow(valid, records, rules, ref, acks)
     } catch (error) {
       return this.#refuse(error)
     }
@@ -271,7 +278,7 @@ export class Partition {
    * retained. Otherwise, the bytes could be reused if the client disconnected.
    */
   async #appendInTurn(
-    valid: Buffer | Promise<Buffer>,
+    validation: Buffer | Promise<Buffer> | (() => Buffer | Promise<Buffer>),
     records: Buffer,
     ref: BufferRef | null,
     acks: number,
@@ -280,13 +287,14 @@ export class Partition {
     const { rules } = this
     ref?.retain()
     // The batch may be refused long before its turn. Node ends a process that leaves a rejection unhandled.
-    if (isPromise(valid)) valid.catch(() => {})
+    if (typeof validation !== 'function' && isPromise(validation)) validation.catch(() => {})
     try {
       return await this.#appends.run(async () => {
+        const valid = typeof validation === 'function' ? validation() : validation
         const batch = isPromise(valid) ? await valid.catch(error => this.#postpone(records, error)) : valid
         this.replica.requireServing() // otherwise the state of the producer may be that of an old leader
         this.requireEpoch(epoch)
-        return this.#appendNow(batch, rules, batch === records ? ref : null, acks)
+        return this.#appendNow(batch, records, rules, ref, acks)
       })
     } catch (error) {
       return this.#refuse(error)
@@ -304,7 +312,14 @@ export class Partition {
     throw error
   }
 
-  #appendNow(batch: Buffer, rules: PartitionRules, ref: BufferRef | null, acks: number): AppendResponse {
+  /** `ref` belongs to `sent`, which is `batch` itself unless the topic has its own codec. */
+  #appendNow(
+    batch: Buffer,
+    sent: Buffer,
+    rules: PartitionRules,
+    ref: BufferRef | null,
+    acks: number,
+  ): AppendResponse {
     const { log } = this
     if (this.replica.jump && !rules.hasOwnCounters) skipLostOffsets(this.replica, this.#clock)
     if (producerIdOf(batch, 0) !== NO_PRODUCER_ID) {
@@ -326,7 +341,8 @@ export class Partition {
     }
     const now = rules.stampsAppendTime ? this.#clock.wall() : -1
     if (rules.stampsAppendTime) stampLogAppendTime(batch, 0, now)
-    const { baseOffset, flight } = this.replica.append(batch, ref)
+    const { baseOffset, flight } = this.replica.append(batch, batch === sent ? ref : null)
+    if (batch.length > sent.length) this.#validator.hold(batch.length - sent.length, flight.landed)
     const { endOffset } = log
     const done = acks === ALL ? this.#whenAcked(flight.committed, endOffset, rules) : flight.landed
     return { baseOffset, logAppendTimeMs: now, logStartOffset: this.logStartOffset, done }

@@ -68,7 +68,7 @@ export class Partitions {
   readonly #clock: Clock
   /** Connects the replicas with those of other brokers. Undefined if there are no others. */
   readonly #replicas: Replicas | undefined
-  readonly #validator = new BatchValidator()
+  readonly validator: BatchValidator
   /**
    * Number of new replicas that were placed in a directory but are not open yet. `place` counts them too, so
    * that the partitions of a new topic are spread over all directories.
@@ -116,6 +116,7 @@ export class Partitions {
     this.#replicas = replicas
     this.#alone = { version: 0, members: [replicaIdOf({ nodeId, joinedVersion: 0 })], learners: [] }
     this.#clock = clock
+    this.validator = new BatchValidator(clock)
   }
 
   *[Symbol.iterator](): Iterator<Partition> {
@@ -324,7 +325,7 @@ export class Partitions {
   async check(topic: string, batch: Buffer): Promise<void> {
     const { rules } = this.#settingsOf(topic)
     checkBatch(batch, 0, batch.length, rules)
-    await this.#validator.validate(batch, rules, INFLATE_LIMITS, this.#clock.wall())
+    await this.validator.validate(batch, rules, INFLATE_LIMITS, this.#clock.wall())
   }
 
   /** Applies the current settings of a topic to its open partitions. */
@@ -482,7 +483,7 @@ export class Partitions {
     replica.hasReadLeases = hasReadLeases ?? false
     const names = { topic: topic.name, topicId: topic.topicId, index }
     const traffic = this.#trafficOf(topic.name)
-    const partition = new Partition(names, replica, rules, this.#clock, traffic, this.#validator)
+    const partition = new Partition(names, replica, rules, this.#clock, traffic, this.validator)
     this.#followTiering(partition)
     replica.onServing = isServing => {
       if (isServing && !rules.hasOwnCounters) trySkippingLostOffsets(replica, this.#clock)

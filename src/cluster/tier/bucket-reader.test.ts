@@ -4,7 +4,7 @@ import { MemoryObjectStore } from '../../../test/support/memory-object-store.ts'
 import { BufferPool } from '../../base/buffer-pool.ts'
 import { silentLogger } from '../../base/logger.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
-import { INFLATE_LIMITS } from '../../protocol/compression.ts'
+import { Inflater } from '../../protocol/inflater.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { baseOffsetOf, batchPositions } from '../../protocol/record-batch.ts'
 import { ZERO_UUID } from '../../protocol/schema.ts'
@@ -70,7 +70,11 @@ async function readerOf(pieces: number[][], { folderBytes = 1 << 30, timeOf = (n
     (await read(offset, bytesMax)).parts.flatMap(part =>
       [...batchPositions(part)].map(at => baseOffsetOf(part, at)),
     )
-  const recordsFrom = (startOffset: number) => ({ startOffset, inflateLimits: INFLATE_LIMITS, read })
+  const recordsFrom = (startOffset: number) => ({
+    startOffset,
+    inflater: new Inflater(new ManualClock()),
+    read,
+  })
   const pass = async (ms: number) => {
     await settle()
     await clock.advance(ms)

@@ -107,7 +107,7 @@ export class Rewriter {
       keyBytesMax: settings.keyBytesMax(),
       stepBytes: STEP_PIECES * settings.pieceBytes,
       deleteRetentionMs: log.settings.deleteRetentionMs,
-      inflateLimits: log.inflateLimits,
+      inflater: log.inflater,
       wallMs: () => clock.wall(),
       ageOf: time.ageOf,
       turns,

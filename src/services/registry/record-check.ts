@@ -13,7 +13,7 @@ import type { TurnBudget } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { SchemaRules } from '../../broker/settings/schema-settings.ts'
 import { type InvalidRecord, InvalidRecordsError, KafkaError } from '../../protocol/errors.ts'
-import { RecordCursor } from '../../protocol/record-cursor.ts'
+import { RecordCursor, STEP_HEADERS } from '../../protocol/record-cursor.ts'
 import type { KeyedSource } from '../../schemas/tasks.ts'
 import { type RecordPart, readIndexes, readSchemaId, SCHEMA_HEADERS } from '../../schemas/wire-format.ts'
 import type { ThreadedAnalyzer } from './analyzer.ts'
@@ -30,6 +30,8 @@ const INVALID_MAX = 100
 const NAMES_MAX = 1_000
 /** Number of look-ups after which a batch goes on in later turns of the event loop. */
 const LOOKUPS_MAX = 2_000
+/** Number of records and headers after which it does. */
+const ITEMS_MAX = 50_000
 const NO_ID = 'has no schema id: send it with a serializer of the schema registry'
 const PARTS = ['key', 'value'] as const
 
@@ -85,8 +87,10 @@ export class RecordCheck {
     let knownBytes = Infinity
     let knownHeader: Buffer | undefined
     let index = 0
-    for (let lookups = 0; index < count && lookups < LOOKUPS_MAX; index++) {
+    for (let lookups = 0, items = 0; index < count && lookups < LOOKUPS_MAX; index++) {
       cursor.next()
+      items += 1 + cursor.headerCount
+      if (items > ITEMS_MAX) break
       const bytes = isKey ? cursor.keyBytes : cursor.valueBytes
       if (bytes < 0) continue
       const at = isKey ? cursor.keyAt : cursor.valueAt
@@ -124,7 +128,7 @@ export class RecordCheck {
         if (fault) invalid.push({ batchIndex, reason: `its ${part} ${fault}` })
       }
       if (payloads.isFull) invalid.push(...(await payloads.check()))
-      if (batchIndex % 64 === 63) await this.#turns.pause()
+      if (batchIndex % 64 === 63 || cursor.headerCount > 64) await this.#turns.pause()
     }
     invalid.push(...(await payloads.check()))
     if (invalid.length === 0) return
@@ -170,6 +174,8 @@ export class RecordCheck {
 
   /** Looks at the key or the value at a cursor, which is not null. */
   #inspect(rules: SchemaRules, part: RecordPart, cursor: RecordCursor, search: Search): Tagged | Objection {
+    if (cursor.headerCount > STEP_HEADERS)
+      return `has more than ${STEP_HEADERS} headers to search for a schema id`
     const bytes = cursor[part]!
     const header = cursor.findHeader(SCHEMA_HEADERS[part])
     const id = readSchemaId(header ?? bytes, header !== null)

@@ -19,7 +19,8 @@ import type { Disk } from '../../base/disk.ts'
 import type { Logger } from '../../base/logger.ts'
 import { RetentionClock } from '../../base/retention-clock.ts'
 import { forEachConcurrently } from '../../base/semaphore.ts'
-import { INFLATE_LIMITS, type InflateLimits } from '../../protocol/compression.ts'
+import type { InflateLimits } from '../../protocol/compression.ts'
+import { Inflater } from '../../protocol/inflater.ts'
 import { FileHandles } from '../file-handles.ts'
 import { Journal } from '../journal/journal.ts'
 import { identityKey, type JournalEntry, type LogIdentity } from '../journal/journal-entry.ts'
@@ -203,7 +204,7 @@ export class LogDirectory {
       slabs: new Slabs(pool),
       readAhead: new ReadAhead(),
       producers,
-      inflateLimits: options.inflateLimits ?? INFLATE_LIMITS,
+      inflater: new Inflater(options.clock, options.inflateLimits),
       root,
       journal: this.journal,
       handles: new FileHandles(disk, options.openFilesMax),

@@ -3,7 +3,7 @@ import type { BufferPool } from '../../base/buffer-pool.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Disk } from '../../base/disk.ts'
 import type { Logger } from '../../base/logger.ts'
-import type { InflateLimits } from '../../protocol/compression.ts'
+import type { Inflater } from '../../protocol/inflater.ts'
 import type { FileHandles } from '../file-handles.ts'
 import type { Journal } from '../journal/journal.ts'
 import type { LogIdentity } from '../journal/journal-entry.ts'
@@ -28,8 +28,8 @@ export interface LogEnvironment {
    * broker.
    */
   readonly producers: ProducerStateOptions
-  /** Limits on the size of a compressed batch after decompression. */
-  readonly inflateLimits: InflateLimits
+  /** Opens stored batches, and has the limits for new ones. */
+  readonly inflater: Inflater
   /** Path of the log directory. */
   readonly root: string
   /**

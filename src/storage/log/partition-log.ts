@@ -22,8 +22,8 @@
  */
 import { assert } from '../../base/assert.ts'
 import type { BufferRef } from '../../base/buffer-pool.ts'
-import type { InflateLimits } from '../../protocol/compression.ts'
 import { KafkaError } from '../../protocol/errors.ts'
+import type { Inflater } from '../../protocol/inflater.ts'
 import { baseOffsetOf, lastOffsetDeltaOf, leaderEpochOf, stampBatch } from '../../protocol/record-batch.ts'
 import { type Flight, recoveredFlight } from '../journal/flight.ts'
 import { EntryKind, type LogIdentity } from '../journal/journal-entry.ts'
@@ -155,8 +155,8 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
     return this.identity.partition
   }
 
-  get inflateLimits(): InflateLimits {
-    return this.#environment.inflateLimits
+  get inflater(): Inflater {
+    return this.#environment.inflater
   }
 
   get root(): string {

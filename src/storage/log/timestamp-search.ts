@@ -4,7 +4,7 @@
  * The search begins at the offset that the time index returns. It skips batches whose largest timestamp is
  * too small, and decodes only a batch that can contain the record.
  */
-import { currentTimestamp, openRecords } from '../../protocol/record.ts'
+import { currentTimestamp, type OpenBatch } from '../../protocol/record.ts'
 import { batchBytesOf, lastOffsetOf, leaderEpochOf, maxTimestampOf } from '../../protocol/record-batch.ts'
 import { waitForReplacement } from './log-reader.ts'
 import type { PartitionLog } from './partition-log.ts'
@@ -18,7 +18,7 @@ export interface TimestampedOffset {
 }
 
 /** The batches that a search reads: those of a log, or those of both tiers of a partition. */
-export type RecordSource = Pick<PartitionLog, 'startOffset' | 'inflateLimits' | 'read'>
+export type RecordSource = Pick<PartitionLog, 'startOffset' | 'inflater' | 'read'>
 
 const CHUNK_BYTES = 1 << 20
 
@@ -121,10 +121,12 @@ export async function searchFrom(
   limit: number,
   matches: (timestamp: number) => boolean,
 ): Promise<TimestampedOffset | undefined> {
-  for await (const parts of partsOf(log, Math.max(from, log.startOffset), limit)) {
-    for (const found of matchesIn(parts, log, limit, matches)) return found
-  }
-  return undefined
+  let first: TimestampedOffset | undefined
+  await visitMatches(log, from, limit, matches, found => {
+    first = found
+    return false
+  })
+  return first
 }
 
 /** Reads all records in a range, and returns the first one with the largest timestamp. */
@@ -135,9 +137,10 @@ export async function scanLargest(
 ): Promise<TimestampedOffset | undefined> {
   let best: TimestampedOffset | undefined
   const isLater = (timestamp: number) => timestamp > (best?.timestamp ?? -1)
-  for await (const parts of partsOf(log, Math.max(from, log.startOffset), limit)) {
-    for (const found of matchesIn(parts, log, limit, isLater)) best = found
-  }
+  await visitMatches(log, from, limit, isLater, found => {
+    best = found
+    return true
+  })
   return best
 }
 
@@ -158,22 +161,27 @@ async function* partsOf(log: RecordSource, from: number, limit: number): AsyncGe
   }
 }
 
-function* matchesIn(
-  parts: readonly Buffer[],
+/** Calls `visit` for each record with a matching timestamp, until it returns false. */
+async function visitMatches(
   log: RecordSource,
+  from: number,
   limit: number,
   matches: (timestamp: number) => boolean,
-): Generator<TimestampedOffset> {
-  const { startOffset: start, inflateLimits } = log
-  for (const part of parts) {
-    for (let at = 0; at < part.length; at += batchBytesOf(part, at)) {
-      if (lastOffsetOf(part, at) < start || !matches(maxTimestampOf(part, at))) continue
-      const batch = openRecords(part, at, inflateLimits)
-      for (let i = 0; i < batch.count; i++) {
-        batch.cursor.next()
-        const [offset, timestamp] = [batch.baseOffset + batch.cursor.offsetDelta, currentTimestamp(batch)]
-        if (offset < start || offset >= limit || !matches(timestamp)) continue
-        yield { offset, timestamp, leaderEpoch: leaderEpochOf(part, at) }
+  visit: (found: TimestampedOffset) => boolean,
+): Promise<void> {
+  const { inflater } = log
+  const search = (batch: OpenBatch, leaderEpoch: number) =>
+    inflater.walk(batch, () => {
+      const offset = batch.baseOffset + batch.cursor.offsetDelta
+      const timestamp = currentTimestamp(batch)
+      const isMatch = matches(timestamp) && offset >= log.startOffset && offset < limit
+      return !isMatch || visit({ offset, timestamp, leaderEpoch })
+    })
+  for await (const parts of partsOf(log, Math.max(from, log.startOffset), limit)) {
+    for (const part of parts) {
+      for (let at = 0; at < part.length; at += batchBytesOf(part, at)) {
+        if (lastOffsetOf(part, at) < log.startOffset || !matches(maxTimestampOf(part, at))) continue
+        if (!(await inflater.open(part, at, batch => search(batch, leaderEpochOf(part, at))))) return
       }
     }
   }

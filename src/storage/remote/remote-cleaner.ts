@@ -17,7 +17,7 @@
  */
 import type { TurnBudget } from '../../base/clock.ts'
 import type { AgeOf } from '../../base/retention-clock.ts'
-import type { InflateLimits } from '../../protocol/compression.ts'
+import type { Inflater } from '../../protocol/inflater.ts'
 import {
   BASE_TIMESTAMP_AT,
   batchBytesOf,
@@ -97,7 +97,7 @@ export interface RemoteCleaningOptions extends DirtyRange {
   /** A step ends with the piece that makes it read this many bytes. */
   readonly stepBytes: number
   readonly deleteRetentionMs: number
-  readonly inflateLimits: InflateLimits
+  readonly inflater: Inflater
   readonly wallMs: () => number
   readonly ageOf: AgeOf
   readonly turns: TurnBudget
@@ -155,12 +155,12 @@ export class RemoteCleaning {
   }
 
   async #readKeys(archive: Archive, piece: Piece): Promise<void> {
-    const { turns, inflateLimits } = this.#options
+    const { turns, inflater } = this.#options
     const { blocks, aborted } = await readPiece(archive, piece, turns)
     const transactions = new CleanerTransactions(aborted)
     for (const block of blocks) {
       for (const at of batchPositions(block)) {
-        if (!readKeys(block, at, { keys: this.#keys, transactions, inflateLimits })) {
+        if (!(await readKeys(block, at, { keys: this.#keys, transactions, inflater }))) {
           this.cleanedTo = this.#keys.latestOffset + 1
           return
         }
@@ -189,7 +189,7 @@ export class RemoteCleaning {
       for (const at of batchPositions(block)) {
         const batch = block.subarray(at, at + batchBytesOf(block, at))
         const isLast = block === blocks.at(-1) && at + batch.length === block.length
-        const cleaned = cleanBatch(batch, 0, rules) ?? (isLast ? placeholderOf(batch) : undefined)
+        const cleaned = (await cleanBatch(batch, 0, rules)) ?? (isLast ? placeholderOf(batch) : undefined)
         if (cleaned) kept.push(cleaned)
         if (cleaned) progress.lastHorizonMs = Math.max(progress.lastHorizonMs, waitOf(batch, cleaned, rules))
         await turns.pause()

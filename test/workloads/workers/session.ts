@@ -119,7 +119,7 @@ export class Session {
     this.#noteAlive(sentAt, due)
     const parts = response.responses.flatMap(({ partitions }) => partitions)
     for (const part of parts) this.#noteAnswer(part.partitionIndex, part.acknowledgeErrorCode, due)
-    const deliveries = parts.flatMap(part => this.#receive(part, sentAt, maxRecords))
+    const deliveries = (await Promise.all(parts.map(part => this.#receive(part, sentAt, maxRecords)))).flat()
     if (deliveries.length > 0) await this.#findTerms(deliveries)
     for (const { errorCode, errorMessage } of parts) requireSuccess(errorCode, errorMessage)
     return deliveries.length
@@ -185,7 +185,11 @@ export class Session {
     }
   }
 
-  #receive({ partitionIndex: partition, ...part }: Fetched, sentAt: number, maxRecords: number): Delivery[] {
+  async #receive(
+    { partitionIndex: partition, ...part }: Fetched,
+    sentAt: number,
+    maxRecords: number,
+  ): Promise<Delivery[]> {
     const { history, stage } = this.#crew
     const { worker } = this.#options
     const receivedAt = stage.clock.mono()
@@ -196,14 +200,25 @@ export class Session {
       history.openedAt[partition] ??= receivedAt
     if (error && !FETCH_ERRORS.has(error.error)) complain(`${error.error}: ${error.message}`)
     const deliveries: Delivery[] = []
-    new AcquiredReader().read(part.records ?? Buffer.alloc(0), part.acquiredRecords, {
-      record: ({ offset, value }, count) => {
+    for (const found of await new AcquiredReader().read(
+      part.records ?? Buffer.alloc(0),
+      part.acquiredRecords,
+    )) {
+      if ('record' in found) {
+        const { offset, value } = found.record
         const times = { sentAt, receivedAt, heldUntil: sentAt }
-        deliveries.push({ worker, partition, offset, value: String(value), count, ...times })
-      },
-      gap: first => complain(`offset ${first} is locked, but has no record`),
-      unreadable: (first, _, reason) => complain(`offset ${first} cannot be read: ${reason}`),
-    })
+        deliveries.push({
+          worker,
+          partition,
+          offset,
+          value: String(value),
+          count: found.deliveryCount,
+          ...times,
+        })
+      } else if (found.unreadable === undefined)
+        complain(`offset ${found.first} is locked, but has no record`)
+      else complain(`offset ${found.first} cannot be read: ${found.unreadable}`)
+    }
     for (const delivery of deliveries) this.#hold(delivery)
     return deliveries
   }

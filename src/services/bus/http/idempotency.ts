@@ -22,14 +22,16 @@ import type { OutgoingRecord } from '../../../client/producer.ts'
 import { Pauses } from '../../../client/retry.ts'
 import { INFLATE_LIMITS } from '../../../protocol/compression.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
+import { Inflater } from '../../../protocol/inflater.ts'
 import {
   type BatchRecord,
   buildBatch,
   currentRecord,
-  openRecordsAside,
+  type OpenBatch,
   readRecords,
 } from '../../../protocol/record.ts'
 import { maxTimestampOf, NO_PRODUCER_ID, producerIdOf } from '../../../protocol/record-batch.ts'
+import { STEP_HEADERS } from '../../../protocol/record-cursor.ts'
 import type { Principal } from '../../../security/authorizer.ts'
 import { hash } from '../../../security/hashes.ts'
 import { failureOf, refusal } from '../../api/failure.ts'
@@ -51,6 +53,7 @@ const RETRY_MS = 10_000
 const SCANS_MAX = 10_000
 /** A published event has fewer headers. So a record that is cut to this number equals no event. */
 const SCANNED_HEADERS_MAX = 128
+const SCAN_STEP_RECORDS = 256
 /** The errors with status 503 after which nothing is stored, and which another attempt would only repeat. */
 const OVERLOAD = ['THROTTLING_QUOTA_EXCEEDED', 'NOT_ENOUGH_REPLICAS']
 
@@ -104,6 +107,7 @@ export async function appendOnce(bus: Bus, append: Append): Promise<number> {
 }
 
 export class IdempotencyTable {
+  readonly #inflater: Inflater
   readonly #host: Host
   readonly #producer: SharedProducer
   /** The keys by their age, newest first. They expire a whole generation at a time. */
@@ -117,6 +121,8 @@ export class IdempotencyTable {
 
   constructor(bus: Bus) {
     this.#host = bus.host
+    const outputBytesMax = this.#host.settings.value('loggerhead.decompressed.batch.bytes')
+    this.#inflater = new Inflater(this.#host.clock, { ...INFLATE_LIMITS, outputBytesMax })
     this.#producer = bus.part(SharedProducer)
     const { metrics } = bus.host
     metrics.gauge('loggerhead_events_idempotency_keys', 'Keys that this broker remembers.', () => this.#size)
@@ -216,33 +222,30 @@ export class IdempotencyTable {
   }
 
   async #scan(batches: AsyncIterable<Buffer>, sinceMs: number, place: string): Promise<void> {
-    const { settings } = this.#host
-    const limits = {
-      outputBytesMax: Math.max(
-        INFLATE_LIMITS.outputBytesMax,
-        settings.value('loggerhead.decompressed.batch.bytes'),
-      ),
-      ratioMax: Number.POSITIVE_INFINITY,
-    }
     for await (const bytes of batches) {
       await this.#host.turnBudget.pause()
       // Most batches have a producer id, and those of `appendAsLeader` have none.
       if (producerIdOf(bytes, 0) !== NO_PRODUCER_ID || maxTimestampOf(bytes, 0) < sinceMs) continue
-      const batch = await openRecordsAside(bytes, limits)
-      let records: BatchRecord[] = []
-      let mark: ReturnType<typeof markOf>
-      for (let index = 0; index < batch.count; index++) {
-        if (index % 256 === 255) await this.#host.turnBudget.pause()
-        batch.cursor.next()
-        if (!mark && !batch.cursor.findHeader(HEADER)) continue
-        const record = currentRecord(batch, SCANNED_HEADERS_MAX)
-        const next = markOf(record)
-        if (next) [mark, records] = [next, []]
-        if (!mark || records.push(record) < mark.count) continue
-        this.#restore(digestOf(`${place} ${mark.id}`), records)
-        mark = undefined
-      }
+      await this.#inflater.open(bytes, 0, batch => this.#scanBatch(batch, place))
     }
+  }
+
+  #scanBatch(batch: OpenBatch, place: string): Promise<unknown> {
+    let records: BatchRecord[] = []
+    let mark: ReturnType<typeof markOf>
+    const visit = () => {
+      // The bus has not written a batch with so many headers.
+      if (batch.cursor.headerCount > STEP_HEADERS) return false
+      if (!mark && !batch.cursor.findHeader(HEADER)) return true
+      const record = currentRecord(batch, SCANNED_HEADERS_MAX)
+      const next = markOf(record)
+      if (next) [mark, records] = [next, []]
+      if (!mark || records.push(record) < mark.count) return true
+      this.#restore(digestOf(`${place} ${mark.id}`), records)
+      mark = undefined
+      return true
+    }
+    return this.#inflater.walk(batch, visit, SCAN_STEP_RECORDS)
   }
 
   #restore(key: string, records: readonly BatchRecord[]): void {

@@ -1,5 +1,8 @@
 import { describe, expect, test, vi } from 'vitest'
-import { type CompressionName, INFLATE_LIMITS } from '../../../protocol/compression.ts'
+import { countWalkedItems } from '../../../../test/support/dense-batches.ts'
+import { ManualClock } from '../../../../test/support/manual-clock.ts'
+import type { CompressionName } from '../../../protocol/compression.ts'
+import { Inflater } from '../../../protocol/inflater.ts'
 import { type BatchOptions, buildBatch, readRecords } from '../../../protocol/record.ts'
 import {
   BASE_TIMESTAMP_AT,
@@ -48,7 +51,7 @@ function rulesOf(
   const { nowMs = NOW } = more
   return {
     keys,
-    inflateLimits: INFLATE_LIMITS,
+    inflater: new Inflater(new ManualClock()),
     nowMs,
     ageOf: timestampMs => nowMs - timestampMs,
     deleteRetentionMs: DAY,
@@ -71,12 +74,16 @@ const abc: RecordInput[] = [
   { key: 'c', value: '3', timestamp: NOW - 2 },
 ]
 
-function clean(
+async function clean(
   records: readonly RecordInput[],
   rules: CleaningRules,
   options: BatchOptions = {},
-): Buffer | undefined {
-  const cleaned = cleanBatch(buildBatch(records, { baseOffset: 10, leaderEpoch: 3, ...options }), 0, rules)
+): Promise<Buffer | undefined> {
+  const cleaned = await cleanBatch(
+    buildBatch(records, { baseOffset: 10, leaderEpoch: 3, ...options }),
+    0,
+    rules,
+  )
   if (cleaned) expect(findDamage(cleaned, 0, cleaned.length)).toBeUndefined()
   return cleaned
 }
@@ -85,135 +92,140 @@ function linesOf(batch: Buffer | undefined): string[] | undefined {
   return batch && readRecords(batch).map(({ offset, key, value }) => `${offset} ${key}=${value}`)
 }
 
-test('a batch stays the same, byte for byte, if no later record has one of its keys', () => {
+test('a batch stays the same, byte for byte, if no later record has one of its keys', async () => {
   const batch = buildBatch(abc, { baseOffset: 10 })
-  const cleaned = cleanBatch(batch, 0, rulesOf({ a: 10, b: 11, c: 12 }))
+  const cleaned = await cleanBatch(batch, 0, rulesOf({ a: 10, b: 11, c: 12 }))
   expect(cleaned?.buffer).toBe(batch.buffer)
   expect(cleaned).toEqual(batch)
 })
 
-test('removes records with a later record of the same key, and changes nothing in the others', () => {
-  const cleaned = clean(abc, rulesOf({ a: 10, b: 50, c: 12 }))!
+test('removes records with a later record of the same key, and changes nothing in the others', async () => {
+  const cleaned = (await clean(abc, rulesOf({ a: 10, b: 50, c: 12 })))!
   expect(readRecords(cleaned)).toEqual(
     readRecords(buildBatch(abc, { baseOffset: 10 })).filter(({ offset }) => offset !== 11),
   )
   expect(maxTimestampOf(cleaned, 0)).toBe(NOW - 2)
 })
 
-test('does not decode headers, of which a small batch can have millions', () => {
+test('does not decode headers, of which a small batch can have millions', async () => {
   using decoding = vi.spyOn(RecordCursor.prototype, 'headers', 'get')
-  clean(abc, rulesOf({ a: 10, b: 50, c: 12 }))
+  await clean(abc, rulesOf({ a: 10, b: 50, c: 12 }))
   expect(decoding).not.toHaveBeenCalled()
 })
 
-test('base offset, last offset, epoch and sequences never change', () => {
+test('base offset, last offset, epoch and sequences never change', async () => {
   const options = { producerId: 5, producerEpoch: 2, baseSequence: 7 }
-  const cleaned = clean(abc, rulesOf({ a: 50, b: 11, c: 51 }), options)!
+  const cleaned = (await clean(abc, rulesOf({ a: 50, b: 11, c: 51 }), options))!
   expect(linesOf(cleaned)).toEqual(['11 b=2'])
   const at = [baseOffsetOf, lastOffsetOf, leaderEpochOf, producerIdOf, producerEpochOf, baseSequenceOf]
   expect(at.map(read => read(cleaned, 0))).toEqual([10, 12, 3, 5, 2, 7])
 })
 
-test('removes a batch when none of its records is left', () => {
-  expect(clean(abc, rulesOf({ a: 50, b: 51, c: 52 }))).toBeUndefined()
+test('removes a batch when none of its records is left', async () => {
+  expect(await clean(abc, rulesOf({ a: 50, b: 51, c: 52 }))).toBeUndefined()
 })
 
-test('keeps the last batch of a producer, even if it is empty, so that its sequence is known', () => {
+test('keeps the last batch of a producer, even if it is empty, so that its sequence is known', async () => {
   const options = { producerId: 5, producerEpoch: 2, baseSequence: 7 }
   const gone = { a: 50, b: 51, c: 52 }
-  const cleaned = clean(abc, rulesOf(gone, { producers: producer5(12) }), options)!
+  const cleaned = (await clean(abc, rulesOf(gone, { producers: producer5(12) }), options))!
   expect([recordCountOf(cleaned, 0), lastOffsetOf(cleaned, 0), baseSequenceOf(cleaned, 0)]).toEqual([
     0, 12, 7,
   ])
   expect(maxTimestampOf(cleaned, 0)).toBe(NOW - 1)
-  expect(clean(abc, rulesOf(gone, { producers: producer5(99) }), options)).toBeUndefined()
+  expect(await clean(abc, rulesOf(gone, { producers: producer5(99) }), options)).toBeUndefined()
 })
 
-test('removes an emptied batch after a later one of the same producer', () => {
+test('removes an emptied batch after a later one of the same producer', async () => {
   const rules = rulesOf({ a: 50, b: 51, c: 52 }, { producers: producer5(12) })
-  const empty = clean(abc, rules, { producerId: 5, producerEpoch: 2, baseSequence: 7 })!
-  expect(cleanBatch(empty, 0, rules)).toEqual(empty)
-  expect(cleanBatch(empty, 0, rulesOf({}, { producers: producer5(60) }))).toBeUndefined()
+  const empty = (await clean(abc, rules, { producerId: 5, producerEpoch: 2, baseSequence: 7 }))!
+  expect(await cleanBatch(empty, 0, rules)).toEqual(empty)
+  expect(await cleanBatch(empty, 0, rulesOf({}, { producers: producer5(60) }))).toBeUndefined()
 })
 
-test('keeps all records after the part whose keys were read, even those without a key', () => {
+test('keeps all records after the part whose keys were read, even those without a key', async () => {
   const records = [{ key: 'a', value: '1' }, { value: '2' }, { key: 'c', value: '3' }]
-  expect(linesOf(clean(records, rulesOf({}, {}, 10)))).toEqual(['10 a=1', '11 null=2', '12 c=3'])
+  expect(linesOf(await clean(records, rulesOf({}, {}, 10)))).toEqual(['10 a=1', '11 null=2', '12 c=3'])
 })
 
-test('removes a record without a key', () => {
-  expect(linesOf(clean([{ value: 'x' }, { key: 'a', value: '1' }], rulesOf({ a: 11 })))).toEqual(['11 a=1'])
+test('removes a record without a key', async () => {
+  expect(linesOf(await clean([{ value: 'x' }, { key: 'a', value: '1' }], rulesOf({ a: 11 })))).toEqual([
+    '11 a=1',
+  ])
 })
 
-test('keeps a tombstone that it finds first, and notes in its batch when it may be removed', () => {
-  const cleaned = clean([{ key: 'a', value: null, timestamp: NOW - 5 }], rulesOf({ a: 10 }))!
+test('keeps a tombstone that it finds first, and notes in its batch when it may be removed', async () => {
+  const cleaned = (await clean([{ key: 'a', value: null, timestamp: NOW - 5 }], rulesOf({ a: 10 })))!
   expect(hasDeleteHorizon(cleaned, 0)).toBe(true)
   expect(readInt64(cleaned, BASE_TIMESTAMP_AT)).toBe(NOW + DAY)
   expect(readRecords(cleaned)[0]).toMatchObject({ offset: 10, timestamp: NOW - 5, value: null })
 })
 
-test('removes a tombstone at its delete horizon, and not before', () => {
-  const cleaned = clean([{ key: 'a', value: null, timestamp: NOW - 5 }], rulesOf({ a: 10 }))!
-  expect(cleanBatch(cleaned, 0, rulesOf({ a: 10 }, { nowMs: NOW + DAY - 1 }))).toEqual(cleaned)
-  expect(cleanBatch(cleaned, 0, rulesOf({ a: 10 }, { nowMs: NOW + DAY }))).toBeUndefined()
+test('removes a tombstone at its delete horizon, and not before', async () => {
+  const cleaned = (await clean([{ key: 'a', value: null, timestamp: NOW - 5 }], rulesOf({ a: 10 })))!
+  expect(await cleanBatch(cleaned, 0, rulesOf({ a: 10 }, { nowMs: NOW + DAY - 1 }))).toEqual(cleaned)
+  expect(await cleanBatch(cleaned, 0, rulesOf({ a: 10 }, { nowMs: NOW + DAY }))).toBeUndefined()
 })
 
-test('keeps the delete horizon when other records of the batch are removed', () => {
-  const batch = clean(
+test('keeps the delete horizon when other records of the batch are removed', async () => {
+  const batch = (await clean(
     [
       { key: 'a', value: null },
       { key: 'b', value: '1' },
     ],
     rulesOf({ a: 10, b: 11 }),
-  )!
-  const later = cleanBatch(batch, 0, rulesOf({ a: 10, b: 50 }, { nowMs: NOW + 1_000 }))!
+  ))!
+  const later = (await cleanBatch(batch, 0, rulesOf({ a: 10, b: 50 }, { nowMs: NOW + 1_000 })))!
   expect(linesOf(later)).toEqual(['10 a=null'])
   expect(readInt64(later, BASE_TIMESTAMP_AT)).toBe(NOW + DAY)
 })
 
-test('keeps an expired tombstone at or after the compaction floor', () => {
-  const batch = clean([{ key: 'a', value: null }], rulesOf({ a: 10 }))!
+test('keeps an expired tombstone at or after the compaction floor', async () => {
+  const batch = (await clean([{ key: 'a', value: null }], rulesOf({ a: 10 })))!
   const late = { nowMs: NOW + 2 * DAY }
-  expect(cleanBatch(batch, 0, rulesOf({ a: 10 }, { ...late, floor: 10 }))).toEqual(batch)
-  expect(cleanBatch(batch, 0, rulesOf({ a: 10 }, { ...late, floor: 11 }))).toBeUndefined()
+  expect(await cleanBatch(batch, 0, rulesOf({ a: 10 }, { ...late, floor: 10 }))).toEqual(batch)
+  expect(await cleanBatch(batch, 0, rulesOf({ a: 10 }, { ...late, floor: 11 }))).toBeUndefined()
 })
 
-test('sets no delete horizon for a tombstone after the part whose keys were read', () => {
+test('sets no delete horizon for a tombstone after the part whose keys were read', async () => {
   const records: RecordInput[] = [
     { key: 'a', value: null },
     { key: 'b', value: null },
   ]
-  expect(hasDeleteHorizon(clean(records, rulesOf({ a: 10 }, {}, 10))!, 0)).toBe(false)
+  expect(hasDeleteHorizon((await clean(records, rulesOf({ a: 10 }, {}, 10)))!, 0)).toBe(false)
 })
 
-test('sets no delete horizon if tombstones are kept forever', () => {
-  const cleaned = clean([{ key: 'a', value: null }], rulesOf({ a: 10 }, { deleteRetentionMs: Infinity }))!
+test('sets no delete horizon if tombstones are kept forever', async () => {
+  const cleaned = (await clean(
+    [{ key: 'a', value: null }],
+    rulesOf({ a: 10 }, { deleteRetentionMs: Infinity }),
+  ))!
   expect(hasDeleteHorizon(cleaned, 0)).toBe(false)
 })
 
-test('an empty value is not a tombstone', () => {
-  expect(hasDeleteHorizon(clean([{ key: 'a', value: '' }], rulesOf({ a: 10 }))!, 0)).toBe(false)
+test('an empty value is not a tombstone', async () => {
+  expect(hasDeleteHorizon((await clean([{ key: 'a', value: '' }], rulesOf({ a: 10 })))!, 0)).toBe(false)
 })
 
 test.each(['gzip', 'snappy', 'lz4', 'zstd'] as CompressionName[])(
   'compresses a %s batch with the same codec again',
-  name => {
-    const cleaned = clean(abc, rulesOf({ a: 10, b: 50, c: 12 }), { compression: name })!
+  async name => {
+    const cleaned = (await clean(abc, rulesOf({ a: 10, b: 50, c: 12 }), { compression: name }))!
     expect(linesOf(cleaned)).toEqual(['10 a=1', '12 c=3'])
     expect(codecOf(cleaned, 0)).toBe(['none', 'gzip', 'snappy', 'lz4', 'zstd'].indexOf(name))
   },
 )
 
-test('keeps the log append time', () => {
+test('keeps the log append time', async () => {
   const options: BatchOptions = { timestampType: 'LogAppendTime', maxTimestamp: NOW + 7 }
-  const cleaned = clean(abc, rulesOf({ a: 10, b: 50, c: 12 }), options)!
+  const cleaned = (await clean(abc, rulesOf({ a: 10, b: 50, c: 12 }), options))!
   expect(timestampTypeOf(cleaned, 0)).toBe('LogAppendTime')
   expect(readRecords(cleaned).map(({ timestamp }) => timestamp)).toEqual([NOW + 7, NOW + 7])
 })
 
-test('keeps control batches that end no transaction', () => {
+test('keeps control batches that end no transaction', async () => {
   const leader = buildControlBatch({ type: ControlType.LEADER_CHANGE, value: Buffer.alloc(8) }, NOW)
-  expect(cleanBatch(leader, 0, rulesOf({}))).toEqual(leader)
+  expect(await cleanBatch(leader, 0, rulesOf({}))).toEqual(leader)
 })
 
 describe('transactions', () => {
@@ -229,44 +241,58 @@ describe('transactions', () => {
     return rulesOf({ a: 10, b: 11, c: 12 }, { transactions: new CleanerTransactions(transactions), ...more })
   }
 
-  test('removes the records of an aborted transaction, and keeps its marker in the same round', () => {
+  test('removes the records of an aborted transaction, and keeps its marker in the same round', async () => {
     const rules = aborted()
-    expect(clean(abc, rules, data)).toBeUndefined()
-    expect(cleanBatch(marker(13), 0, rules)).toEqual(marker(13))
+    expect(await clean(abc, rules, data)).toBeUndefined()
+    expect(await cleanBatch(marker(13), 0, rules)).toEqual(marker(13))
     expect(rules.transactions.takeAborted()).toHaveLength(1)
-    expect(clean(abc, rules, { ...data, baseOffset: 20 })).toBeDefined()
+    expect(await clean(abc, rules, { ...data, baseOffset: 20 })).toBeDefined()
   })
 
-  test('keeps the last batch of a producer without its aborted records', () => {
-    const cleaned = clean(abc, aborted({ producers: producer5(12) }), data)!
+  test('keeps the last batch of a producer without its aborted records', async () => {
+    const cleaned = (await clean(abc, aborted({ producers: producer5(12) }), data))!
     expect([recordCountOf(cleaned, 0), lastOffsetOf(cleaned, 0)]).toEqual([0, 12])
   })
 
-  test('removes a marker at its delete horizon, if no batch of its transaction is left', () => {
-    const first = cleanBatch(marker(13), 0, aborted())!
+  test('removes a marker at its delete horizon, if no batch of its transaction is left', async () => {
+    const first = (await cleanBatch(marker(13), 0, aborted()))!
     expect(findDamage(first, 0, first.length)).toBeUndefined()
     expect(hasDeleteHorizon(first, 0)).toBe(true)
     expect(findEndMarker(first, 0)).toEqual(findEndMarker(marker(13), 0))
-    expect(cleanBatch(first, 0, aborted({ nowMs: NOW + DAY - 1 }))).toEqual(first)
+    expect(await cleanBatch(first, 0, aborted({ nowMs: NOW + DAY - 1 }))).toEqual(first)
     const late = { nowMs: NOW + DAY }
-    expect(cleanBatch(first, 0, aborted(late))).toBeUndefined()
+    expect(await cleanBatch(first, 0, aborted(late))).toBeUndefined()
     for (const reason of [{ floor: 13 }, { markersTo: 13 }, { producers: producer5(-1) }])
-      expect(cleanBatch(first, 0, aborted({ ...late, ...reason })), JSON.stringify(reason)).toEqual(first)
-    expect(cleanBatch(first, 0, aborted({ ...late, producers: producer5(-1, 3) }))).toBeUndefined()
+      expect(await cleanBatch(first, 0, aborted({ ...late, ...reason })), JSON.stringify(reason)).toEqual(
+        first,
+      )
+    expect(await cleanBatch(first, 0, aborted({ ...late, producers: producer5(-1, 3) }))).toBeUndefined()
   })
 })
 
-test('refuses a batch that decompresses to an extreme size', () => {
+test('refuses a batch that decompresses to an extreme size', async () => {
   const bomb = [{ key: 'a', value: Buffer.alloc(40 << 20) }]
-  expect(() => clean(bomb, rulesOf({ a: 10 }), { compression: 'gzip' })).toThrow(/more than/)
+  await expect(() => clean(bomb, rulesOf({ a: 10 }), { compression: 'gzip' })).rejects.toThrow(/more than/)
 })
 
-test('does not decompress a batch beyond the size limit', () => {
+test('reads a stored batch although the limits for new ones would refuse it', async () => {
   const records = [{ key: 'a', value: Buffer.alloc(1_300_000), timestamp: NOW }]
-  const batch = buildBatch(records, { baseOffset: 10, leaderEpoch: 3, compression: 'gzip' })
-  expect(cleanBatch(batch, 0, rulesOf({ a: 10 }))).toEqual(batch)
-  const inflateLimits = { outputBytesMax: 1 << 20, ratioMax: 10_000 }
-  expect(() => cleanBatch(batch, 0, rulesOf({ a: 10 }, { inflateLimits }))).toThrow(
-    'loggerhead.decompressed.batch.bytes',
+  const batch = buildBatch(records, { baseOffset: 10, leaderEpoch: 3, compression: 'zstd' })
+  const inflater = new Inflater(new ManualClock(), { outputBytesMax: 1 << 20, ratioMax: 1_000 })
+  expect(await cleanBatch(batch, 0, rulesOf({ a: 10 }, { inflater }))).toEqual(batch)
+})
+
+test.each([5_000, 20_000])('rebuilds a batch of %i records in steps of the same size', async count => {
+  const records = Array.from({ length: count }, (_, i) => ({
+    key: i === 0 ? 'old' : 'k',
+    value: '',
+    timestamp: NOW + i,
+  }))
+  const rules = rulesOf({ old: 900 })
+  const { result, itemsMax } = await countWalkedItems(() => clean(records, rules, { compression: 'zstd' }))
+  expect(itemsMax).toBeLessThanOrEqual(4_096)
+  const kept = records.slice(1).map((record, i) => ({ ...record, offset: 11 + i }))
+  expect(readRecords(result!).map(({ offset, timestamp }) => [offset, timestamp])).toEqual(
+    kept.map(({ offset, timestamp }) => [offset, timestamp]),
   )
 })

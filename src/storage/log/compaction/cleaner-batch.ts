@@ -18,14 +18,17 @@
  * - A changed batch is compressed again with the same codec.
  */
 import type { AgeOf } from '../../../base/retention-clock.ts'
-import { compressionName, type InflateLimits } from '../../../protocol/compression.ts'
+import { compress, compressAside, SMALL_INPUT_BYTES } from '../../../protocol/compression.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
+import { COSTLY_STEP_RECORDS, type Inflater } from '../../../protocol/inflater.ts'
 import {
   type BatchRecord,
   buildBatch,
   currentInput,
-  openRecords,
+  type OpenBatch,
   readRecords,
+  withRecords,
+  writeRecords,
 } from '../../../protocol/record.ts'
 import {
   BASE_TIMESTAMP_AT,
@@ -39,19 +42,23 @@ import {
   lastOffsetOf,
   leaderEpochOf,
   maxTimestampOf,
+  NO_TIMESTAMP,
   producerEpochOf,
   producerIdOf,
+  RECORD_COUNT_AT,
   readInt64,
   recordCountOf,
   timestampTypeOf,
+  writeInt64,
 } from '../../../protocol/record-batch.ts'
+import type { RecordInput } from '../../../protocol/record-writer.ts'
 import type { ProducerEntry } from '../producers/producer-snapshot.ts'
 import type { CleanerKeys } from './cleaner-keys.ts'
 import type { CleanerTransactions } from './cleaner-transactions.ts'
 
 export interface CleaningRules {
   keys: CleanerKeys
-  inflateLimits: InflateLimits
+  inflater: Inflater
   /**
    * Current time in milliseconds. A tombstone may be removed after its delete horizon. A tombstone without a
    * horizon gets one that is `delete.retention.ms` after the current time.
@@ -79,16 +86,23 @@ export interface CleaningRules {
  * Returns the batch after compaction. If the batch has not changed, this is a view of the buffer. Returns
  * undefined if the whole batch was removed.
  */
-export function cleanBatch(buffer: Buffer, at: number, rules: CleaningRules): Buffer | undefined {
+export async function cleanBatch(
+  buffer: Buffer,
+  at: number,
+  rules: CleaningRules,
+): Promise<Buffer | undefined> {
   const whole = buffer.subarray(at, at + batchBytesOf(buffer, at))
   if (isControl(buffer, at)) return cleanMarker(whole, rules)
   if (rules.transactions.readBatch(buffer, at))
     return isLastOfProducer(buffer, at, rules) ? emptyBatch(buffer, at) : undefined
-  const kept = new KeptRecords(buffer, at, rules)
-  if (kept.count === 0) return isLastOfProducer(buffer, at, rules) ? emptyBatch(buffer, at) : undefined
-  const horizon = findNewHorizon(buffer, at, kept, rules)
-  if (kept.count === recordCountOf(buffer, at) && horizon === undefined) return whole
-  return rebuild(buffer, at, kept, horizon)
+  return rules.inflater.open(buffer, at, async batch => {
+    const kept = new KeptRecords(batch, rules)
+    await kept.choose(horizonOf(buffer, at))
+    if (kept.count === 0) return isLastOfProducer(buffer, at, rules) ? emptyBatch(buffer, at) : undefined
+    const horizon = findNewHorizon(buffer, at, kept, rules)
+    if (kept.count === recordCountOf(buffer, at) && horizon === undefined) return whole
+    return rebuild(buffer, at, kept, horizon)
+  })
 }
 
 function cleanMarker(marker: Buffer, rules: CleaningRules): Buffer | undefined {
@@ -112,43 +126,70 @@ class KeptRecords {
   hasTombstones = false
   /** True if a kept tombstone is in the part of the log whose keys this round of compaction has not read. */
   hasUnknownTombstones = false
-  readonly #isKept: boolean[] = []
-  readonly #buffer: Buffer
-  readonly #at: number
-  readonly #inflateLimits: InflateLimits
+  /** One byte for each record. A batch can have millions, so none of them stays an object for long. */
+  readonly #isKept: Uint8Array
+  readonly #batch: OpenBatch
+  readonly #start: number
+  readonly #rules: CleaningRules
 
-  constructor(buffer: Buffer, at: number, rules: CleaningRules) {
-    this.#buffer = buffer
-    this.#at = at
-    this.#inflateLimits = rules.inflateLimits
+  constructor(batch: OpenBatch, rules: CleaningRules) {
+    this.#batch = batch
+    this.#start = batch.cursor.position
+    this.#rules = rules
+    this.#isKept = new Uint8Array(Math.min(batch.count, batch.cursor.end - this.#start))
+  }
+
+  async choose(horizon: number | undefined): Promise<void> {
+    const rules = this.#rules
     const { keys, floor } = rules
-    const horizon = hasDeleteHorizon(buffer, at) ? readInt64(buffer, at + BASE_TIMESTAMP_AT) : undefined
-    const { cursor, count, baseOffset } = openRecords(buffer, at, rules.inflateLimits)
-    for (let i = 0; i < count; i++) {
-      cursor.next()
+    const { cursor, count, baseOffset } = this.#batch
+    await this.#forEach(index => {
       const offset = baseOffset + cursor.offsetDelta
       const isTombstone = cursor.valueBytes < 0
       const isKnown = offset <= keys.latestOffset
       const isExpired = isTombstone && horizon !== undefined && isPast(horizon, rules) && offset < floor
       const isKept = !isKnown || (cursor.keyBytes >= 0 && keys.find(cursor.key!) <= offset && !isExpired)
-      this.#isKept.push(isKept)
-      if (!isKept) continue
+      if (!isKept) return
+      this.#isKept[index] = 1
       this.count++
       if (isTombstone) this.hasTombstones = true
       if (isTombstone && !isKnown) this.hasUnknownTombstones = true
-    }
+    })
     if (!cursor.isAtEnd) throw new KafkaError('INVALID_RECORD', `batch holds more than ${count} records`)
   }
 
-  read() {
-    const batch = openRecords(this.#buffer, this.#at, this.#inflateLimits)
-    const records = []
-    for (const isKept of this.#isKept) {
-      batch.cursor.next()
-      if (isKept) records.push(currentInput(batch))
-    }
-    return records
+  /** Encodes the kept records. Their timestamps are relative to the horizon, or else to the first one. */
+  async encode(horizon: number | undefined) {
+    const chunks: Buffer[] = []
+    const pending: RecordInput[] = []
+    let baseTimestamp = horizon
+    let largestTimestamp = NO_TIMESTAMP
+    const flush = () =>
+      chunks.push(writeRecords(pending.splice(0), this.#batch.baseOffset, baseTimestamp!, 0))
+    await this.#forEach(index => {
+      if (!this.#isKept[index]) return
+      const record = currentInput(this.#batch)
+      baseTimestamp ??= record.timestamp
+      largestTimestamp = Math.max(largestTimestamp, record.timestamp)
+      if (pending.push(record) === COSTLY_STEP_RECORDS) flush()
+    })
+    flush()
+    return { records: Buffer.concat(chunks), baseTimestamp: baseTimestamp!, largestTimestamp }
   }
+
+  #forEach(visit: (index: number) => void): Promise<unknown> {
+    const { cursor } = this.#batch
+    cursor.open(cursor.bytes, this.#start, cursor.end)
+    const visitCurrent = () => {
+      visit(cursor.recordsRead - 1)
+      return true
+    }
+    return this.#rules.inflater.walk(this.#batch, visitCurrent, COSTLY_STEP_RECORDS)
+  }
+}
+
+function horizonOf(buffer: Buffer, at: number): number | undefined {
+  return hasDeleteHorizon(buffer, at) ? readInt64(buffer, at + BASE_TIMESTAMP_AT) : undefined
 }
 
 /**
@@ -179,16 +220,25 @@ function findNewHorizon(
   return Number.isSafeInteger(horizon) ? horizon : undefined
 }
 
-function rebuild(buffer: Buffer, at: number, kept: KeptRecords, newHorizon: number | undefined): Buffer {
-  const timestampType = timestampTypeOf(buffer, at)
-  const oldHorizon = hasDeleteHorizon(buffer, at) ? readInt64(buffer, at + BASE_TIMESTAMP_AT) : undefined
-  const deleteHorizonMs = newHorizon ?? oldHorizon
-  return buildBatch(kept.read(), {
+async function rebuild(
+  buffer: Buffer,
+  at: number,
+  kept: KeptRecords,
+  newHorizon: number | undefined,
+): Promise<Buffer> {
+  const deleteHorizonMs = newHorizon ?? horizonOf(buffer, at)
+  const { records, baseTimestamp, largestTimestamp } = await kept.encode(deleteHorizonMs)
+  const header = buildBatch([], {
     ...identityOf(buffer, at),
-    compression: compressionName(codecOf(buffer, at)),
-    ...(timestampType === 'LogAppendTime' && { maxTimestamp: maxTimestampOf(buffer, at) }),
+    maxTimestamp:
+      timestampTypeOf(buffer, at) === 'LogAppendTime' ? maxTimestampOf(buffer, at) : largestTimestamp,
     ...(deleteHorizonMs !== undefined && { deleteHorizonMs }),
   })
+  writeInt64(header, BASE_TIMESTAMP_AT, baseTimestamp)
+  header.writeInt32BE(kept.count, RECORD_COUNT_AT)
+  const codec = codecOf(buffer, at)
+  const isSmall = records.length <= SMALL_INPUT_BYTES
+  return withRecords(header, codec, isSmall ? compress(codec, records) : await compressAside(codec, records))
 }
 
 /** Returns the batch without its records. */

@@ -15,8 +15,8 @@
  */
 import type * as Crypto from 'node:crypto'
 import { assert } from '../../../base/assert.ts'
-import type { InflateLimits } from '../../../protocol/compression.ts'
-import { openRecords } from '../../../protocol/record.ts'
+import { COSTLY_STEP_RECORDS, type Inflater } from '../../../protocol/inflater.ts'
+import type { OpenBatch } from '../../../protocol/record.ts'
 import { isControl, lastOffsetOf } from '../../../protocol/record-batch.ts'
 import type { CleanerTransactions } from './cleaner-transactions.ts'
 
@@ -119,27 +119,27 @@ export class CleanerKeys {
 interface KeyReading {
   keys: CleanerKeys
   transactions: CleanerTransactions
-  inflateLimits: InflateLimits
+  inflater: Inflater
 }
 
 /**
  * Adds the keys of a batch that come after `latestOffset`, unless its transaction was aborted. Returns false
  * if the table has no room for all of them.
  */
-export function readKeys(
+export async function readKeys(
   buffer: Buffer,
   at: number,
-  { keys, transactions, inflateLimits }: KeyReading,
-): boolean {
+  { keys, transactions, inflater }: KeyReading,
+): Promise<boolean> {
   const lastOffset = lastOffsetOf(buffer, at)
   if (lastOffset <= keys.latestOffset) return true
   if (!isControl(buffer, at) && !transactions.readBatch(buffer, at)) {
-    const { cursor, count, baseOffset } = openRecords(buffer, at, inflateLimits)
-    for (let i = 0; i < count; i++) {
-      cursor.next()
+    const putKey = ({ cursor, baseOffset }: OpenBatch) => {
       const offset = baseOffset + cursor.offsetDelta
-      if (offset > keys.latestOffset && cursor.keyBytes >= 0 && !keys.put(cursor.key!, offset)) return false
+      return offset <= keys.latestOffset || cursor.keyBytes < 0 || keys.put(cursor.key!, offset)
     }
+    const putKeys = (batch: OpenBatch) => inflater.walk(batch, () => putKey(batch), COSTLY_STEP_RECORDS)
+    if (!(await inflater.open(buffer, at, putKeys))) return false
   }
   keys.latestOffset = lastOffset
   return true

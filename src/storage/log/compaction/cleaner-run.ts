@@ -101,13 +101,13 @@ class CleaningRound {
    */
   async #readKeys(segments: readonly Segment[]): Promise<boolean> {
     const { plan, keys } = this.#options
-    const { inflateLimits } = this.#environment
-    const reading = { keys, inflateLimits, transactions: new CleanerTransactions(this.#aborted) }
+    const { inflater } = this.#environment
+    const reading = { keys, inflater, transactions: new CleanerTransactions(this.#aborted) }
     keys.latestOffset = plan.dirtyFrom - 1
     for (const segment of segments) {
       if ((segment.endOffset ?? 0) <= plan.dirtyFrom) continue
       for await (const { buffer, at } of this.#rewriter.batchesOf(segment))
-        if (!readKeys(buffer, at, reading)) return false
+        if (!(await readKeys(buffer, at, reading))) return false
     }
     return true
   }
@@ -117,8 +117,8 @@ class CleaningRound {
     const { committedEnd, settings, cleanedTo: markersTo } = this.#log
     const entries = this.#log.producers.entriesAt(committedEnd)
     const producers = new Map(entries.map(entry => [entry.producerId, entry]))
-    const { inflateLimits } = this.#environment
-    const limits = { inflateLimits, floor, markersTo, deleteRetentionMs: settings.deleteRetentionMs }
+    const { inflater } = this.#environment
+    const limits = { inflater, floor, markersTo, deleteRetentionMs: settings.deleteRetentionMs }
     return { keys, nowMs, ageOf, producers, transactions, ...limits }
   }
 }

@@ -20,7 +20,7 @@ export interface KeyCount {
   end: number
   /** First offset that counts. The first batch may have older records. */
   from: number
-  /** Number of bytes after which the task ends, even if there are more. */
+  /** Number of bytes, stored or decompressed, after which the task ends, even if there are more. */
   bytesMax: number
   inflateLimits: InflateLimits
 }
@@ -41,6 +41,7 @@ export const countKeys: DiskTask<KeyCount, CountedKeys> = {
   async run({ disk }, { path, end, bytesMax, from, inflateLimits, ...place }, signal) {
     const sketch = new HyperLogLog()
     let isEnough = false
+    let walkedBytes = 0
     const file = await disk.open(path, { mode: 'read' })
     try {
       const { position, offset, reason } = await walkSegment(new SegmentBytes(file), {
@@ -49,9 +50,9 @@ export const countKeys: DiskTask<KeyCount, CountedKeys> = {
         offset: place.baseOffset,
         mayHaveGaps: true,
         visit(batch) {
-          isEnough = signal.aborted || batch.position >= place.position + bytesMax
+          isEnough = signal.aborted || Math.max(batch.position - place.position, walkedBytes) >= bytesMax
           if (isEnough) return 'the rest is counted later'
-          addKeys(sketch, batch, from, inflateLimits)
+          walkedBytes += addKeys(sketch, batch, from, inflateLimits)
           return undefined
         },
       })
@@ -62,17 +63,20 @@ export const countKeys: DiskTask<KeyCount, CountedKeys> = {
   },
 }
 
+/** Returns the size of the records that it has read. */
 function addKeys(
   sketch: HyperLogLog,
   { buffer, at }: WalkedBatch,
   from: number,
   limits: InflateLimits,
-): void {
-  if (isControl(buffer, at) || lastOffsetOf(buffer, at) < from) return
+): number {
+  if (isControl(buffer, at) || lastOffsetOf(buffer, at) < from) return 0
   const { cursor, count, baseOffset } = openRecords(buffer, at, limits)
+  const start = cursor.position
   for (let index = 0; index < count; index++) {
     cursor.next()
     const { key } = cursor
     if (key && baseOffset + cursor.offsetDelta >= from) sketch.add(key)
   }
+  return cursor.position - start
 }

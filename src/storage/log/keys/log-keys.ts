@@ -14,6 +14,7 @@
 import type { Clock } from '../../../base/clock.ts'
 import { EMPTY_SKETCH, HyperLogLog } from '../../../base/collections/hyper-log-log.ts'
 import { CorruptionError, type Disk, readIfExists } from '../../../base/disk.ts'
+import { storedLimits } from '../../../protocol/compression.ts'
 import { waitForReplacement } from '../log-reader.ts'
 import type { PartitionLog } from '../partition-log.ts'
 import type { Segment } from '../segment.ts'
@@ -147,7 +148,7 @@ export class LogKeys {
     if (count.position >= end) return count
     await this.#log.writeOut()
     const { path, baseOffset } = segment
-    const { inflateLimits } = this.#log
+    const inflateLimits = storedLimits(this.#log.inflater.limits)
     const { from, position } = count
     const part = { path, baseOffset, position, end, from, bytesMax: STEP_BYTES, inflateLimits }
     const counted = await this.#run(part, signal)

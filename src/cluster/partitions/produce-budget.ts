@@ -1,0 +1,58 @@
+/**
+ * Limits the work of validating all batches of one request. Each batch has limits of its own, but a request
+ * can have thousands of batches.
+ *
+ * Work is counted in inflated bytes; see `workOf`. The first batch always has budget, and the error for the
+ * others is retriable. So a producer with extremely compressible records is slowed down, but loses nothing.
+ */
+import { Semaphore } from '../../base/semaphore.ts'
+import type { InflateLimits } from '../../protocol/compression.ts'
+import { KafkaError, LimitError } from '../../protocol/errors.ts'
+
+/** Every request may cost as much as this many batches of the largest size. */
+const LARGEST_BATCHES = 8
+/** Each byte that the client has really sent pays for this much more. */
+const WORK_PER_REQUEST_BYTE = 100
+/** Checking a record or a header takes about as long as inflating this many bytes. */
+const WORK_PER_ITEM = 8
+
+export function workOf(inflatedBytes: number, recordsAndHeaders: number): number {
+  return inflatedBytes + WORK_PER_ITEM * recordsAndHeaders
+}
+
+export class ProduceBudget {
+  readonly requestBytes: number
+  spent = 0
+  readonly #client: { readonly isClosed: boolean } | undefined
+  #deferred: Semaphore | undefined
+  #refusal: KafkaError | undefined
+
+  /** The budget ends when `client` disconnects, so that nobody can leave a backlog behind. */
+  constructor(requestBytes: number, client?: { readonly isClosed: boolean }) {
+    this.#client = client
+    this.requestBytes = requestBytes
+  }
+
+  get isAbandoned(): boolean {
+    return this.#client?.isClosed === true
+  }
+
+  /** Throws if nothing is left for another batch. */
+  requireLeft({ outputBytesMax }: InflateLimits): void {
+    const allowed = LARGEST_BATCHES * outputBytesMax + WORK_PER_REQUEST_BYTE * this.requestBytes
+    if (this.isAbandoned) this.#refusal ??= new KafkaError('REQUEST_TIMED_OUT', 'the client has disconnected')
+    else if (this.spent < allowed) return
+    this.#refusal ??= new LimitError(
+      'loggerhead.decompressed.batch.bytes',
+      'REQUEST_TIMED_OUT',
+      `the request expands too far for loggerhead.decompressed.batch.bytes=${outputBytesMax}: send this batch again`,
+    )
+    throw this.#refusal
+  }
+
+  /** Runs the request's deferred work one piece at a time, so that it takes one place in any shared queue. */
+  defer<T>(work: () => Promise<T>): Promise<T> {
+    this.#deferred ??= new Semaphore(1)
+    return this.#deferred.run(work)
+  }
+}

@@ -1,0 +1,18 @@
+import { expect, test, vi } from 'vitest'
+import { batchOfHeaders } from '../../test/support/dense-batches.ts'
+import { ManualClock } from '../../test/support/manual-clock.ts'
+import { Inflater } from './inflater.ts'
+
+test('only two large outputs are in use at a time, and small ones pass them', async () => {
+  const inflater = new Inflater(new ManualClock())
+  const large = batchOfHeaders(400_000)
+  const gate = Promise.withResolvers<void>()
+  const use = vi.fn(() => gate.promise)
+  const all = Promise.all(Array.from({ length: 20 }, () => inflater.open(large, 0, use)))
+  await vi.waitUntil(() => use.mock.calls.length >= 2)
+  expect(await inflater.open(batchOfHeaders(10), 0, batch => batch.count)).toBe(1)
+  expect(use).toHaveBeenCalledTimes(2)
+  gate.resolve()
+  await all
+  expect(use).toHaveBeenCalledTimes(20)
+})

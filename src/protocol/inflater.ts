@@ -1,0 +1,102 @@
+/**
+ * Decompresses and walks what clients have compressed, without holding the event loop or unbounded memory. A
+ * batch of a hundred bytes can hold a megabyte, and one of a megabyte millions of records.
+ *
+ * Invariants:
+ * - Callers take turns, so a turn of the event loop does not grow with their number.
+ * - At most `LARGE_OUTPUTS_MAX` large outputs are in use at a time. Small ones never wait for them.
+ */
+import { type Clock, nextTurn } from '../base/clock.ts'
+import { Semaphore } from '../base/semaphore.ts'
+import { TurnQueue } from '../base/turn-queue.ts'
+import {
+  Compression,
+  decompressAside,
+  decompressIfSmall,
+  INFLATE_LIMITS,
+  type InflateLimits,
+  SMALL_OUTPUT_BYTES,
+  storedLimits,
+} from './compression.ts'
+import { type OpenBatch, openInflated, openRecords } from './record.ts'
+import { BATCH_HEADER_BYTES, batchBytesOf, codecOf } from './record-batch.ts'
+
+/** Disk operations use the same thread pool, and must not wait for many batches. */
+const LARGE_OUTPUTS_MAX = 2
+/** Walking an uncompressed batch up to this size costs less than receiving or reading it. */
+export const TRIVIAL_BATCH_BYTES = 16 << 10
+/** Number of records in one step of a walk that hashes or copies each of them. */
+export const COSTLY_STEP_RECORDS = 2_048
+
+export class Inflater {
+  /** The limits for new input. Stored batches are read with `storedLimits` of them. */
+  readonly limits: InflateLimits
+  readonly #clock: Clock
+  readonly #turns: TurnQueue
+  readonly #large = new Semaphore(LARGE_OUTPUTS_MAX)
+
+  constructor(clock: Clock, limits = INFLATE_LIMITS) {
+    this.limits = limits
+    this.#clock = clock
+    this.#turns = new TurnQueue(clock)
+  }
+
+  /**
+   * Passes the decompressed bytes to `use`. They count as in use until it settles, so it must not wait for
+   * another call of this inflater. `bytes` must not change meanwhile. `requireWanted` may throw to cancel the
+   * work after it has waited.
+   */
+  async inflate<T>(
+    codec: number,
+    bytes: Buffer,
+    use: (output: Buffer) => T | Promise<T>,
+    limits = this.limits,
+    requireWanted?: () => void,
+  ): Promise<T> {
+    await this.#turns.wait()
+    const small = codec === Compression.none ? bytes : decompressIfSmall(codec, bytes, limits)
+    if (small) return use(small)
+    return this.#large.run(async () => {
+      requireWanted?.()
+      return use(await decompressAside(codec, bytes, limits))
+    })
+  }
+
+  /** Does the same as `inflate` for the stored batch at a position. */
+  async open<T>(buffer: Buffer, at: number, use: (batch: OpenBatch) => T | Promise<T>): Promise<T> {
+    const codec = codecOf(buffer, at)
+    const bytes = batchBytesOf(buffer, at)
+    if (codec === Compression.none && bytes <= TRIVIAL_BATCH_BYTES) return use(openRecords(buffer, at))
+    const stored = buffer.subarray(at + BATCH_HEADER_BYTES, at + bytes)
+    return this.inflate(
+      codec,
+      stored,
+      records => use(openInflated(buffer, at, records)),
+      storedLimits(this.limits),
+    )
+  }
+
+  /**
+   * Moves the cursor to each remaining record and calls `visit`, until that returns false. Resolves with
+   * whether it never did. Without `stepRecords`, a small output is walked in one step, and so is freed at
+   * once.
+   */
+  async walk({ cursor, count }: OpenBatch, visit: () => boolean, stepRecords = Infinity): Promise<boolean> {
+    for (;;) {
+      const endIndex = Math.min(count, cursor.recordsRead + stepRecords)
+      const endPosition = cursor.position + SMALL_OUTPUT_BYTES
+      while (cursor.recordsRead < endIndex && cursor.position < endPosition) {
+        cursor.next()
+        if (!visit()) return false
+      }
+      if (cursor.recordsRead >= count) return true
+      await this.pause()
+    }
+  }
+
+  /** Resolves when the caller may take its next step, in a later turn of the event loop. */
+  async pause(): Promise<void> {
+    await nextTurn(this.#clock)
+    await this.#turns.wait()
+  }
+}
