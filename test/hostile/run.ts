@@ -23,11 +23,12 @@ import { parseLog } from '../attack/target.ts'
 import { measured, Report } from '../crash/report.ts'
 import { commitSeed } from '../support/commit.ts'
 import { batchSuite } from './batches.ts'
+import { kafkaSuites } from './kafka/suites.ts'
 import type { Usage } from './probe.ts'
 import { type ProbedBroker, startProbedBroker } from './probed-broker.ts'
 import type { HostileRequest, HostileSuite } from './suite.ts'
 
-const SUITES: readonly HostileSuite[] = [batchSuite]
+const SUITES: readonly HostileSuite[] = [...kafkaSuites, batchSuite]
 
 const TURN_CPU_MS_MAX = 250
 const TURN_CPU_MS_TARGET = 20
