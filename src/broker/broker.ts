@@ -82,6 +82,7 @@ import { advertisedApis, Dispatcher } from './requests/dispatch.ts'
 import { askController } from './requests/forward.ts'
 import { serveAsBroker, serveOtherBrokers } from './requests/forwarded-request.ts'
 import { LimitHits } from './requests/limit-hits.ts'
+import { RequestResources } from './requests/request-resources.ts'
 import { INTERNAL_PRINCIPAL } from './requests/sender.ts'
 import { TopicEncoder } from './requests/topic-encoder.ts'
 import { LazyServiceClients } from './service-clients/lazy-service-clients.ts'
@@ -458,6 +459,7 @@ function contextOf(
   for (const written of [settings.shared, settings.own]) ignored.warnOfBroker(written)
   const sessionsMax = config.value('max.incremental.fetch.session.cache.slots')
   const turnBudget = new TurnBudget(clock)
+  const responses = new ResponseMemory(config.value('loggerhead.response.memory.bytes'))
   const context: BrokerContext = {
     config,
     settings,
@@ -477,7 +479,7 @@ function contextOf(
     fetchSessions: new FetchSessions(sessionsMax, clock, random),
     keys,
     topicCreation,
-    topicEncoder: new TopicEncoder(cluster, name => owners.internalTopics.isInternal(name), turnBudget),
+    topicEncoder: new TopicEncoder(cluster, name => owners.internalTopics.isInternal(name)),
     turnBudget,
     ackDeadlines: new AckDeadlines(clock),
     traces: new AppendTraces(clock),
@@ -486,7 +488,8 @@ function contextOf(
     random,
     logger,
     limitHits,
-    responses: new ResponseMemory(config.value('loggerhead.response.memory.bytes')),
+    responses,
+    resources: new RequestResources(clock, responses),
     throttle: openThrottle(start, cluster.metadata.clientQuotas, () => housekeeping.space.throttleMs),
     remote: undefined,
     interceptor: undefined,
@@ -512,6 +515,7 @@ async function listen(start: Start, { pool }: OpenStorage, context: BrokerContex
     limitHits,
     throttle: context.throttle,
     responses: context.responses,
+    resources: context.resources,
     logins,
     network,
     certificates: start.certificates.byListener,

@@ -2,6 +2,7 @@
  * Defines what request handlers see: the parts of the broker, the client's connection, and the request
  * itself.
  */
+
 import type { BufferRef } from '../base/buffer-pool.ts'
 import type { Clock, TurnBudget } from '../base/clock.ts'
 import type { Logger } from '../base/logger.ts'
@@ -15,6 +16,7 @@ import type { Tiers } from '../cluster/tier/tiers.ts'
 import type { GroupCoordinator } from '../coordinator/group-coordinator.ts'
 import type { TransactionCoordinator } from '../coordinator/transaction-coordinator.ts'
 import type { ApiVersion } from '../protocol/messages/api-versions.ts'
+import type { RequestBudget } from '../protocol/request-budget.ts'
 import type { AnyApi } from '../protocol/schema.ts'
 import type { Authorizer } from '../security/authorizer.ts'
 import type { PasswordLogins } from '../security/password-logins.ts'
@@ -34,6 +36,7 @@ import type { KeyValueStore } from './kv/key-value-store.ts'
 import type { Throttle } from './quotas/throttle.ts'
 import type { AckDeadlines } from './requests/ack-deadlines.ts'
 import type { LimitHits } from './requests/limit-hits.ts'
+import type { RequestResources } from './requests/request-resources.ts'
 import type { TopicEncoder } from './requests/topic-encoder.ts'
 import type { ConfigAlterations } from './settings/alter.ts'
 import type { SettingsInForce } from './settings/in-force.ts'
@@ -95,6 +98,7 @@ export interface BrokerContext {
   readonly ackDeadlines: AckDeadlines
   readonly traces: AppendTraces
   readonly responses: ResponseMemory
+  readonly resources: RequestResources
   /** Undefined until tiered storage is loaded. */
   remote: RemoteStorage | undefined
   /** An object that can answer requests in place of their handlers. Tests use it to inject errors. */
@@ -186,6 +190,11 @@ export interface Session {
    * and starts none of its requests. Requests in progress are still answered.
    */
   mute(ms: number): void
+  /**
+   * Starts no further request of the connection until the returned function is called. Missing if another
+   * broker has passed the request on.
+   */
+  suspend?(): () => void
 }
 
 /**
@@ -214,6 +223,8 @@ export interface RequestContext {
   readonly ref: BufferRef | null
   /** The object in which the handler stores the references to the memory that its response refers to. */
   readonly holder: Held
+  /** Only queries and large requests have one. Handlers call `budgetOf`. */
+  budget?: RequestBudget
 }
 
 /** A decoded message whose API is known only at run time. */

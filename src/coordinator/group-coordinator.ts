@@ -8,6 +8,7 @@
  * In the classic protocol, one client of each group assigns the partitions. In consumer groups (KIP-848),
  * share groups (KIP-932) and streams groups (KIP-1071), the coordinator does.
  */
+
 import { type Clock, pause, type Timer, TurnBudget } from '../base/clock.ts'
 import type { Random } from '../base/random.ts'
 import type { RetentionClock } from '../base/retention-clock.ts'
@@ -29,6 +30,7 @@ import type { StreamsGroupTopologyDescriptionUpdate } from '../protocol/messages
 import type { SyncGroup } from '../protocol/messages/sync-group.ts'
 import type { TxnOffsetCommit } from '../protocol/messages/txn-offset-commit.ts'
 import type { TransactionEnd } from '../protocol/record-control.ts'
+import { RequestBudget } from '../protocol/request-budget.ts'
 import { type RequestOf, type ResponseOf, ZERO_UUID } from '../protocol/schema.ts'
 import type { CoordinatorLogger } from './coordinator-logger.ts'
 import {
@@ -132,7 +134,7 @@ export class GroupCoordinator {
     this.#time = options.time
     this.#random = random
     this.#budget = new TurnBudget(clock)
-    this.describe = new GroupDescriber(groupId => this.#require(groupId), this.#budget)
+    this.describe = new GroupDescriber(groupId => this.#require(groupId))
     this.#topics = options.topics
     this.#settings = settings
     this.#logger = logger
@@ -366,26 +368,16 @@ export class GroupCoordinator {
   async fetchOffsets(
     request: RequestOf<typeof OffsetFetch>,
     context: Pick<GroupRequestContext, 'version' | 'visible'>,
+    budget = new RequestBudget(),
   ): Promise<ResponseOf<typeof OffsetFetch>> {
     const { version } = context
-    if (version >= 8) {
-      // As in DescribeGroups: all offsets of a group are listed once, however often a request asks for them.
-      const listed = new Set<string>()
-      const isNew = ({ groupId, topics }: OffsetFetchGroup) =>
-        topics !== null || listed.size < listed.add(groupId).size
-      const groups = request.groups
-        .filter(isNew)
-        .map(group => this.#fetchGroup(group, context, request.requireStable))
-      return { groups: await Promise.all(groups) }
-    }
+    const fetchGroup = (group: OffsetFetchGroup) =>
+      this.#fetchGroup(group, context, request.requireStable, budget)
+    if (version >= 8) return { groups: await budget.answerEach(request.groups, fetchGroup) }
     const { groupId } = request
     const topics = request.topics?.map(topic => ({ ...topic, topicId: ZERO_UUID })) ?? null
     const group = { groupId, memberId: null, memberEpoch: -1, topics }
-    const { topics: found, errorCode = ErrorCode.NONE } = await this.#fetchGroup(
-      group,
-      context,
-      request.requireStable,
-    )
+    const { topics: found, errorCode = ErrorCode.NONE } = await fetchGroup(group)
     if (version >= 2 || errorCode === ErrorCode.NONE) return { topics: found.map(named), errorCode }
     // Version 1 of OffsetFetch has no error code for the whole response, so every partition gets the error
     // code.
@@ -469,6 +461,7 @@ export class GroupCoordinator {
     group: OffsetFetchGroup,
     { version, visible }: Pick<GroupRequestContext, 'version' | 'visible'>,
     requireStable: boolean,
+    budget: RequestBudget,
   ): Promise<OffsetFetchGroupResult> {
     try {
       if (visible && !visible.group(group.groupId)) throw new KafkaError('GROUP_AUTHORIZATION_FAILED')
@@ -477,7 +470,7 @@ export class GroupCoordinator {
       const found = partition.find(group.groupId)?.group
       if (found instanceof HeartbeatGroup) found.requireFetcher(group.memberId, group.memberEpoch)
       if (requireStable) await partition.settled()
-      const options = { byId: version >= 10, needsStable: requireStable }
+      const options = { byId: version >= 10, needsStable: requireStable, budget }
       return await fetchOffsets(group, options, partition.store, this.#topics, visible?.topic)
     } catch (error) {
       return { groupId: group.groupId, topics: [], errorCode: appendErrorCode(error) }

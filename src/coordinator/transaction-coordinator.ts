@@ -5,6 +5,7 @@
  * This class checks requests, finds the partition that a transactional id belongs to, and builds errors in
  * the form that each API and version requires. The transactions themselves are in `transactions/`.
  */
+
 import type { Clock, Timer } from '../base/clock.ts'
 import { LinearPattern, PatternError } from '../base/linear-pattern.ts'
 import type { RetentionClock } from '../base/retention-clock.ts'
@@ -20,6 +21,7 @@ import type { EndTxn } from '../protocol/messages/end-txn.ts'
 import type { InitProducerId } from '../protocol/messages/init-producer-id.ts'
 import type { ListTransactions } from '../protocol/messages/list-transactions.ts'
 import { NO_PRODUCER_ID, type Producer } from '../protocol/record-batch.ts'
+import { RequestBudget } from '../protocol/request-budget.ts'
 import type { RequestOf, ResponseOf } from '../protocol/schema.ts'
 import type { CoordinatorLogger } from './coordinator-logger.ts'
 import { coordinatorPartition } from './group-coordinator.ts'
@@ -122,6 +124,7 @@ export class TransactionCoordinator {
   async addPartitions(
     request: RequestOf<typeof AddPartitionsToTxn>,
     { version }: { version: number },
+    budget = new RequestBudget(),
   ): Promise<ResponseOf<typeof AddPartitionsToTxn>> {
     if (version < 4) {
       const added = {
@@ -133,11 +136,11 @@ export class TransactionCoordinator {
       }
       return { resultsByTopicV3AndBelow: await this.#addTopics(added, 0, version >= 2) }
     }
-    const results = request.transactions.map(async added => ({
+    const results = budget.startEach(request.transactions, async added => ({
       transactionalId: added.transactionalId,
       topicResults: await this.#addTopics(added, EPOCH_PER_TRANSACTION, true),
     }))
-    return { errorCode: ErrorCode.NONE, resultsByTransaction: await Promise.all(results) }
+    return { errorCode: ErrorCode.NONE, resultsByTransaction: await results }
   }
 
   async #addTopics(added: Added, protocol: number, knowsFenced: boolean): Promise<TopicResult[]> {
@@ -202,9 +205,10 @@ export class TransactionCoordinator {
   async describe(
     { transactionalIds }: RequestOf<typeof DescribeTransactions>,
     isVisible: (transactionalId: string) => boolean,
+    budget = new RequestBudget(),
   ): Promise<ResponseOf<typeof DescribeTransactions>> {
     return {
-      transactionStates: await Promise.all(transactionalIds.map(id => this.#describe(id, isVisible(id)))),
+      transactionStates: await budget.answerEach(transactionalIds, id => this.#describe(id, isVisible(id))),
     }
   }
 
@@ -239,6 +243,7 @@ export class TransactionCoordinator {
   async list(
     request: RequestOf<typeof ListTransactions>,
     isVisible: (transactionalId: string) => boolean,
+    budget = new RequestBudget(),
   ): Promise<ResponseOf<typeof ListTransactions>> {
     const known = new Set<string>(statuses)
     const unknownStateFilters = request.stateFilters.filter(state => !known.has(state))
@@ -251,13 +256,21 @@ export class TransactionCoordinator {
       if (!(error instanceof PatternError)) throw error
       return { ...nothing, errorCode: ErrorCode.INVALID_REGULAR_EXPRESSION }
     }
-    const found: StoredTransaction[] = []
+    const transactionStates = []
     for (const { store } of [...this.#runtime.coordinators()])
-      for await (const stored of store.all())
-        found.push(...stored.filter(one => isWanted(one) && isVisible(one.transactionalId)))
-    const transactionStates = found.map(({ transactionalId, state: { producerId, status } }) => {
-      return { transactionalId, producerId, transactionState: status }
-    })
+      for await (const page of store.all())
+        for (const stored of page) {
+          const { transactionalId, state } = stored
+          if (isVisible(transactionalId) && isWanted(stored))
+            transactionStates.push(
+              budget.charge({
+                transactionalId,
+                producerId: state.producerId,
+                transactionState: state.status,
+              }),
+            )
+          await budget.pause()
+        }
     return { errorCode: ErrorCode.NONE, unknownStateFilters, transactionStates }
   }
 
@@ -315,8 +328,11 @@ function idOf({ producerId, producerEpoch }: Producer): Producer {
 /** Returns the partitions by topic. A request may name a topic more than once. */
 function partitionsIn(topics: readonly AddPartitionsToTxnTopic[]): TopicPartitions {
   const found = new Map<string, Set<number>>()
-  for (const { name, partitions } of topics)
-    found.set(name, new Set(partitions).union(found.get(name) ?? new Set()))
+  for (const { name, partitions } of topics) {
+    const indexes = found.get(name) ?? new Set()
+    for (const index of partitions) indexes.add(index)
+    found.set(name, indexes)
+  }
   return found
 }
 

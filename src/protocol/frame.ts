@@ -125,6 +125,11 @@ export class FrameAssembler {
     return this.#size < 0 ? this.#sizeBytes : SIZE_BYTES + this.#received
   }
 
+  /** The size that the unfinished frame declares, or −1 between two frames. */
+  get declaredBytes(): number {
+    return this.#size
+  }
+
   /** Number of bytes that the buffers of the unfinished frame occupy, including unused space. */
   get heldBytes(): number {
     let sum = (this.#frame?.length ?? 0) + (this.#filling?.length ?? 0)

@@ -45,6 +45,8 @@ export interface DecodeLimits {
    * message. In addition, every message can use 1 MiB.
    */
   readonly heapRatio: number
+  /** Largest size of all strings of one message together. By default, there is no limit. */
+  readonly textBytesMax?: number
 }
 
 export const DECODE_LIMITS: DecodeLimits = { elementsMax: 100_000, heapRatio: 8 }
@@ -64,6 +66,8 @@ export class Reader {
   readonly buffer: Buffer
   readonly end: number
   position: number
+  /** The size of all strings that were read so far. */
+  textBytes = 0
   readonly #limits: DecodeLimits
   #elementsLeft: number
   #heapBytesLeft: number
@@ -79,6 +83,18 @@ export class Reader {
 
   get remaining(): number {
     return this.end - this.position
+  }
+
+  /** The number of elements in all arrays that were read so far. */
+  get elements(): number {
+    return this.#limits.elementsMax - this.#elementsLeft
+  }
+
+  /** Returns a new reader for the same message, which begins at `position`. */
+  from(position: number): Reader {
+    const reader = new Reader(this.buffer, 0, this.end, this.#limits)
+    reader.position = position
+    return reader
   }
 
   int8(what = ''): number {
@@ -338,6 +354,10 @@ export class Reader {
   #text(length: number, what: string): string {
     if (length > STRING_BYTES_MAX) this.fail(what, `string of ${length} bytes`, 1)
     const at = this.#take(length, what)
+    this.textBytes += length
+    const { textBytesMax } = this.#limits
+    if (textBytesMax !== undefined && this.textBytes > textBytesMax)
+      this.fail(what, `more than ${textBytesMax} bytes of strings in a message`, length)
     // As in Kafka, bytes that are not valid UTF-8 are replaced with the character U+FFFD. This character has
     // three bytes, so the text may become too long to be sent back.
     const text = internedAscii(this.buffer, at, length) ?? this.buffer.toString('utf8', at, at + length)

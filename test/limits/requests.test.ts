@@ -125,14 +125,18 @@ test("stops reading clients while their requests fill the broker's memory", asyn
     config: { 'loggerhead.request.memory.bytes': 1 << 20 },
   })
   const other = await connect()
-  const poll = fetchOnce(client, 't', 0, { maxWaitMs: 300 })
-  const batch = ['x'.repeat(700_000)]
-  const sent = [produce(client, 't', batch), produce(client, 't', batch)]
+  const header = { correlationId: 99, clientId: 'c' }
+  const statesFilter = new Array(50).fill('x'.repeat(30_000))
+  const frame = Buffer.concat(encodeRequest(ListGroups, 4, header, { statesFilter }))
+  const answered = client.answerBytes(99)
+  client.send(frame.subarray(0, -1))
   await until(async () => (await gaugeOf(broker, 'loggerhead_request_bytes_held')) > 1 << 20)
-  const late = ask(other)
-  await poll
-  expect((await Promise.all(sent)).map(({ errorCode }) => errorCode)).toEqual([0, 0])
-  expect((await late).errorCode).toBe(0)
+  const sent = produce(await connect(), 't', ['x'.repeat(400_000)])
+  await until(async () => (await gaugeOf(broker, 'loggerhead_connections_paused')) === 1)
+  expect((await ask(other)).errorCode).toBe(0)
+  client.send(frame.subarray(-1))
+  await answered
+  expect((await sent).errorCode).toBe(0)
   expect(await gaugeOf(broker, 'loggerhead_request_bytes_held')).toBe(0)
   expect(await hitsOf(broker, 'loggerhead.request.memory.bytes')).toBe(1)
 })

@@ -1,4 +1,4 @@
-import { beforeEach, describe, expect, test } from 'vitest'
+import { beforeEach, describe, expect, test, vi } from 'vitest'
 import { bareContext } from '../../../test/support/bare-context.ts'
 import { FakeConnection } from '../../../test/support/fake-connection.ts'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
@@ -13,6 +13,7 @@ import type { LoginGate } from '../logins/login-gate.ts'
 import { Dispatcher } from '../requests/dispatch.ts'
 import { type Handler, handler } from '../requests/handler.ts'
 import { LimitHits } from '../requests/limit-hits.ts'
+import { RequestScheduler } from '../requests/request-scheduler.ts'
 import { loadConfig } from '../settings/load.ts'
 import { ClientConnection } from './client-connection.ts'
 import { type ConnectionLimits, connectionLimitsOf } from './connection-limits.ts'
@@ -60,6 +61,7 @@ class Desk {
 let clock: ManualClock
 let desk: Desk
 let memory: RequestMemory
+let scheduler: RequestScheduler
 let pool: BufferPool
 let lines: LogFields[]
 let counters: CloseCounters
@@ -68,6 +70,7 @@ let limitHits: LimitHits
 const config = loadConfig()
 beforeEach(() => {
   clock = new ManualClock()
+  scheduler = new RequestScheduler(clock)
   desk = new Desk()
   memory = new RequestMemory(1 << 20)
   pool = new BufferPool()
@@ -89,6 +92,8 @@ function open(limits: Partial<ConnectionLimits> = {}, handlers = desk.handlers()
     clock,
     logger: { ...silentLogger, limited: (_cause, fields) => lines.push(fields) },
     memory,
+    loginMemory: new RequestMemory(1 << 20),
+    scheduler,
     counters,
     received: new ReceivedBytes(pool),
     responses,
@@ -121,6 +126,16 @@ describe('requests', () => {
     client.receive(Buffer.concat([apiVersions(2), apiVersions(3), apiVersions(4).subarray(0, 9)]))
     client.receive(apiVersions(4).subarray(9))
     expect(ids(await peer.answers(4))).toEqual([1, 2, 3, 4])
+  })
+
+  test('of a producer that has left still start in order, if they only waited for a turn', async () => {
+    const { client, closedTimes } = open()
+    vi.spyOn(scheduler, 'hasTime').mockReturnValue(false)
+    client.receive(Buffer.concat([produce(1), produce(2), produce(3)]))
+    client.disconnected()
+    expect(desk.begun).toEqual([])
+    await clock.settle()
+    expect([desk.begun, closedTimes(), memory.bytes]).toEqual([[1, 2, 3], 1, 0])
   })
 
   test('are served in order, one at a time', async () => {
@@ -325,6 +340,48 @@ describe('a client is not read', () => {
     expect(peer.isPaused).toBe(false)
   })
 
+  test('far ahead of a request that waits, so it cannot fill the memory of others', () => {
+    const { peer, client } = open()
+    desk.isOpen = false
+    client.receive(apiVersions(1))
+    for (let id = 2; !peer.isPaused; id++) client.receive(produce(id, 10_000))
+    expect(memory.bytes).toBeLessThan(80_000)
+  })
+
+  test('unless it has no request, whatever others hold', async () => {
+    memory = new RequestMemory(40_000)
+    desk.isOpen = false
+    open().client.receive(produce(1, 11_000))
+    desk.isOpen = true
+    const { peer, client } = open()
+    client.receive(apiVersions(1))
+    await peer.answers(1)
+    expect(peer.isPaused).toBe(false)
+  })
+
+  test('while complete requests pile up, even if no other client is sending', () => {
+    desk.isOpen = false
+    const frame = produce(1, 900_000)
+    for (let count = 0; count < 20; count++) {
+      const { peer, client } = open()
+      client.receive(frame.subarray(0, 10_000))
+      if (!peer.isPaused) client.receive(frame.subarray(10_000))
+    }
+    expect(desk.begun).toHaveLength(6)
+  })
+
+  test('but closed when others wait for its large request and it sends only a trickle', async () => {
+    memory = new RequestMemory(40_000)
+    const frame = produce(1, 90_000)
+    const [slow, waiting] = [open(), open()]
+    for (const { client } of [slow, waiting]) client.receive(frame.subarray(0, 60_000))
+    for (let second = 0; second < 12; second++) {
+      slow.client.receive(Buffer.of(0))
+      await clock.advance(1_000)
+    }
+    expect([slow.peer.isDestroyed, waiting.peer.isPaused]).toEqual([true, false])
+  })
+
   test('but closed when others wait for its large request and it stops sending', async () => {
     memory = new RequestMemory(134_000)
     const frame = produce(1, 90_000)
@@ -392,6 +449,7 @@ describe('a muted client', () => {
     const other = open()
     desk.isOpen = false
     other.client.receive(produce(1, 11_000))
+    client.receive(produce(1))
     client.mute(1_000)
     await clock.advance(1_000)
     expect([peer.isPaused, client.isPaused]).toEqual([true, true])

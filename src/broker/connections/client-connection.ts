@@ -15,12 +15,14 @@
  *
  *   #pause        a limit is reached (`connection-requests`) or the client is throttled: the broker no longer
  *                 reads from the socket, and TCP slows the client down
+ *   suspend       a request waits for a later turn or for memory, and those after it wait too
  *   #holdBack     a service's client waits, because another one has exceeded the quota that they share
  *   drained       the client has read its responses, so waiting requests may start
  *   closeFor      the client is idle, sends too slowly, or does not read its responses (`connection-watch`)
  *   end           the broker closes: requests that have started are answered, others are dropped
  *   closed        the socket is closed: everything that the connection holds is released
  */
+
 import { AssertionError } from '../../base/assert.ts'
 import type { BufferPool, BufferRef } from '../../base/buffer-pool.ts'
 import { isError, isPromise } from '../../base/built-ins.ts'
@@ -36,6 +38,7 @@ import type { LoginGate } from '../logins/login-gate.ts'
 import type { EncodedResponse, RequestDispatcher } from '../requests/dispatch.ts'
 import type { Handler } from '../requests/handler.ts'
 import type { LimitHits } from '../requests/limit-hits.ts'
+import { flowOf, type RequestScheduler } from '../requests/request-scheduler.ts'
 import type { ConnectionLimits } from './connection-limits.ts'
 import { ConnectionMute } from './connection-mute.ts'
 import { ConnectionRequests } from './connection-requests.ts'
@@ -52,12 +55,13 @@ import type { RequestMemory } from './request-memory.ts'
 import type { ResponseMemory } from './response-memory.ts'
 
 const SIZE_BYTES = 4
+const NO_FRAME = Buffer.alloc(0)
 const UNKNOWN_SOFTWARE: ClientSoftware = { name: 'unknown', version: 'unknown' }
 
 /** A request, from its arrival until its response is sent. */
 interface Slot extends Held {
   frame: Buffer
-  /** Size of the frame. A very large one has length 0 after its memory has been released. */
+  /** Size of the frame, as long as it counts towards the memory for requests. */
   bytes: number
   /**
    * The reference to the frame's memory. Null if the reference has been released, or if the frame never had
@@ -89,6 +93,9 @@ export interface ConnectionOptions {
    */
   memory: RequestMemory
   responses: ResponseMemory
+  /** Takes the place of `memory` until the login, so that strangers cannot hold up other clients. */
+  loginMemory: RequestMemory
+  scheduler: RequestScheduler
   counters: CloseCounters
   limitHits: LimitHits
   received: ReceivedBytes
@@ -130,7 +137,10 @@ export class ClientConnection implements Session, WatchedConnection {
   #isFlushing = false
   #isPaused = false
   #isEnding = false
-  readonly #requests: ConnectionRequests
+  #suspensions = 0
+  /** Whether the socket is closed, but requests that arrived before are still to be started. */
+  #isDisconnected = false
+  #requests: ConnectionRequests
   readonly #responses: ConnectionResponses
   readonly #watch: ConnectionWatch
   readonly #mute: ConnectionMute
@@ -158,13 +168,7 @@ export class ClientConnection implements Session, WatchedConnection {
       keep: (chunk, start) => options.received.keep(chunk, start),
     })
     this.#mute = new ConnectionMute(options.clock, () => this.drained())
-    this.#requests = new ConnectionRequests({
-      limits,
-      memory: options.memory,
-      limitHits,
-      mute: this.#mute,
-      resume: () => this.#resumeIfRoom(),
-    })
+    this.#requests = this.#countRequestsIn(options.gate ? options.loginMemory : options.memory)
     this.#responses = new ConnectionResponses({
       connection,
       limits,
@@ -186,7 +190,33 @@ export class ClientConnection implements Session, WatchedConnection {
     this.user = user
     this.#assembler.frameBytesMax = this.#options.limits.frameBytesMax
     this.#assembler.limit = 'socket.request.max.bytes'
-    this.#requests.bytesMax = this.#options.limits.requestBytesMax
+    if (!this.login || this.isClosed) return
+    const before = this.#requests
+    this.#requests = this.#countRequestsIn(this.#options.memory)
+    for (const { bytes } of this.#slots) {
+      this.#requests.add(bytes)
+      before.remove(bytes)
+    }
+    before.close()
+  }
+
+  #countRequestsIn(memory: RequestMemory): ConnectionRequests {
+    const { limits, limitHits } = this.#options
+    return new ConnectionRequests({
+      limits,
+      memory,
+      limitHits,
+      mute: this.#mute,
+      resume: () => this.#resumeIfRoom(),
+      isBlocked: () => this.#isBlocked,
+    })
+  }
+
+  /** Whether the next request that arrives could not start, even if it were one that overlaps. */
+  get #isBlocked(): boolean {
+    const { length } = this.#slots
+    if (this.#suspensions > 0 || this.#started < length || !this.#responses.hasRoom) return true
+    return length > 0 && !this.#slots[length - 1]!.handler?.overlaps
   }
 
   get userId(): string | undefined {
@@ -211,6 +241,10 @@ export class ClientConnection implements Session, WatchedConnection {
 
   get isWaitedFor(): boolean {
     return this.#requests.isWaitedFor
+  }
+
+  get holdsUpOthers(): boolean {
+    return this.#requests.holdsUpOthers
   }
 
   get isPaused(): boolean {
@@ -285,13 +319,38 @@ export class ClientConnection implements Session, WatchedConnection {
     if (!this.#isPaused && !this.#requests.mayRead()) this.#pause()
   }
 
-  #startNext(): void {
+  #startNext(hasTurn = false): void {
     while (this.#started < this.#slots.length && this.#mayStart(this.#slots[this.#started]!)) {
       const slot = this.#slots[this.#started]!
       if (this.#holdBack(slot.frame)) return
+      if (!hasTurn && !this.#options.scheduler.hasTime(this.#busySince)) {
+        this.#awaitTurn(slot)
+        return
+      }
+      hasTurn = false
       this.#started++
       this.#start(slot)
       if (this.isClosed) return
+    }
+  }
+
+  #awaitTurn({ handler }: Slot): void {
+    const resume = this.suspend()
+    this.#options.scheduler
+      .nextTurn(flowOf(handler?.api.name ?? '', this))
+      .then(resume)
+      .catch(error => this.#refuse(error))
+  }
+
+  suspend(): () => void {
+    this.#suspensions++
+    return () => {
+      this.#suspensions--
+      this.#busySince = this.#options.clock.mono()
+      this.#freeFrameOfWaiter()
+      this.#startNext(true)
+      if (this.#isDisconnected) this.disconnected()
+      else this.#resumeIfRoom()
     }
   }
 
@@ -303,7 +362,7 @@ export class ClientConnection implements Session, WatchedConnection {
   }
 
   #mayStart(slot: Slot): boolean {
-    if (this.#mute.isOn || !this.#responses.hasRoom) return false
+    if (this.#suspensions > 0 || this.#mute.isOn || !this.#responses.hasRoom) return false
     if (this.#started === 0) return true
     return slot.handler?.overlaps === true && this.#slots[this.#started - 1]!.handler === slot.handler
   }
@@ -327,6 +386,17 @@ export class ClientConnection implements Session, WatchedConnection {
     const now = clock.mono()
     if (now - this.#busySince > limits.blockMs) this.#noteBlock(slot, Math.round(now - this.#busySince))
     this.#busySince = now
+    this.#freeFrameOfWaiter()
+  }
+
+  /** A client chooses how long such a request waits. Its frame must not fill the shared memory meanwhile. */
+  #freeFrameOfWaiter(): void {
+    const slot = this.#started > 0 ? this.#slots[0]! : undefined
+    if (!slot?.handler?.waits || this.#suspensions > 0) return
+    const { bytes } = slot
+    slot.frame = NO_FRAME
+    slot.bytes = 0
+    this.#requests.free(bytes)
   }
 
   #finish(slot: Slot, answer: EncodedResponse): void {
@@ -347,7 +417,7 @@ export class ClientConnection implements Session, WatchedConnection {
    */
   #flush(): void {
     this.#isFlushing = false
-    if (this.isClosed) return
+    if (this.isClosed || this.#isDisconnected) return
     let done = 0
     const now = this.#options.clock.mono()
     this.#busySince = now
@@ -460,6 +530,15 @@ export class ClientConnection implements Session, WatchedConnection {
   destroy(): void {
     this.#connection.destroy()
     this.closed()
+  }
+
+  /**
+   * Must be called when the socket has closed. A producer with acks=0 may leave as soon as it has sent, so
+   * its requests still start if only the broker has delayed them.
+   */
+  disconnected(): void {
+    this.#isDisconnected = true
+    if (this.#suspensions === 0 || !this.#slots.some(({ handler }) => handler?.overlaps)) this.closed()
   }
 
   /** Releases everything that the connection holds, after the socket has been closed. */

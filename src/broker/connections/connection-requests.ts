@@ -2,6 +2,11 @@
  * Counts the memory that the requests of one connection use, and decides whether the broker may keep reading
  * from the connection. That depends on two limits for each connection, and on the request memory that all
  * connections share.
+ *
+ * Invariants:
+ *
+ * - A client cannot park memory behind a request that waits: little is read ahead of what can start.
+ * - A connection without requests may always send a small one, whatever the others hold.
  */
 import type { LimitHits } from '../requests/limit-hits.ts'
 import type { ConnectionLimits } from './connection-limits.ts'
@@ -15,6 +20,8 @@ export interface ConnectionRequestsOptions {
   mute: ConnectionMute
   /** Called when the shared request memory might have room again. */
   resume: () => void
+  /** Returns whether a further request would have to wait for an earlier one. */
+  isBlocked: () => boolean
 }
 
 /** A request that has not arrived completely. */
@@ -26,6 +33,7 @@ interface UnfinishedRequest {
    * the buffer has room for the rest of the request.
    */
   readonly heldBytes: number
+  readonly declaredBytes: number
 }
 
 /**
@@ -38,6 +46,9 @@ const RESUME_RATIO = 0.75
  * arrived.
  */
 const SMALL_BYTES_MAX = 4 << 10
+
+/** The broker reads this far ahead of a request that waits, so that it notices when a client disconnects. */
+const READ_AHEAD_BYTES = 64 << 10
 
 /** Counts the requests of one connection and their memory. */
 export class ConnectionRequests {
@@ -53,6 +64,7 @@ export class ConnectionRequests {
    * `SMALL_BYTES_MAX` bytes have arrived.
    */
   #unfinishedBytes = 0
+  #declaredBytes = 0
 
   constructor(options: ConnectionRequestsOptions) {
     this.#options = options
@@ -63,20 +75,30 @@ export class ConnectionRequests {
   add(bytes: number): void {
     this.#count++
     this.#bytes += bytes
-    this.#setUnfinished(0)
     const { memory } = this.#options
     const part = memory.partOf(bytes)
-    part.take(bytes)
+    // A large request stays counted. Otherwise the memory would look free for a moment, and wake all others.
     if (part === memory.large) this.#largeRequests++
+    else this.#setUnfinished(0)
+    const takenBytes = this.#unfinishedBytes
+    this.#unfinishedBytes = 0
+    part.addComplete(bytes, takenBytes)
+    // Otherwise a client that begins its next request in the same chunk would keep the right for ever.
+    this.standBack()
   }
 
   remove(bytes: number): void {
     this.#count--
+    this.free(bytes)
+  }
+
+  /** Stops counting the bytes of a request that is still being served. Call `remove(0)` for it later. */
+  free(bytes: number): void {
     this.#bytes -= bytes
     const { memory } = this.#options
     const part = memory.partOf(bytes)
     if (part === memory.large) this.#largeRequests--
-    part.give(bytes)
+    part.removeComplete(bytes)
   }
 
   /**
@@ -84,6 +106,7 @@ export class ConnectionRequests {
    * connection.
    */
   measureUnfinished(request: UnfinishedRequest): boolean {
+    this.#declaredBytes = request.declaredBytes
     this.#setUnfinished(request.pendingBytes > SMALL_BYTES_MAX ? request.heldBytes : 0)
     if (this.#unfinishedBytes === 0) this.standBack()
     return this.#hasRoom()
@@ -126,6 +149,11 @@ export class ConnectionRequests {
     return this.#unfinishedBytes > 0 && large.isExhausted && large.isFinisher(this)
   }
 
+  /** Like `isWaitedFor`, but only if another connection is paused right now. */
+  get holdsUpOthers(): boolean {
+    return this.isWaitedFor && this.#options.memory.large.hasWaiters
+  }
+
   /**
    * Gives up the right to complete a large request although the memory is full. Another connection can then
    * get this right.
@@ -161,11 +189,18 @@ export class ConnectionRequests {
   }
 
   #hasRoom(): boolean {
+    const isReading = this.#unfinishedBytes > 0
+    if (this.#count === 0 && !isReading) return true
+    const isAhead = isReading || (this.#count > 1 && this.#bytes > READ_AHEAD_BYTES)
+    if (isAhead && this.#options.isBlocked()) {
+      this.standBack()
+      return false
+    }
     return !this.#part.isExhausted || this.#mayFinish()
   }
 
   #mayFinish(): boolean {
     const { memory, mute } = this.#options
-    return this.#unfinishedBytes > 0 && !mute.isOn && memory.large.mayFinish(this)
+    return this.#unfinishedBytes > 0 && !mute.isOn && memory.large.mayFinish(this, this.#declaredBytes)
   }
 }

@@ -13,6 +13,8 @@ import type { ConnectionLimits } from './connection-limits.ts'
  * request is complete. After that, the broker closes the connection.
  */
 const WAITED_FOR_MS = 3_000
+/** The longest time for which others wait for one request, however steadily it arrives. */
+const HOLD_UP_MS = 10_000
 /**
  * The lowest average rate, in bytes per millisecond, at which a large request may arrive. For each 16 bytes
  * that have arrived, the request gets one more millisecond in addition to `receiveMs`.
@@ -44,6 +46,8 @@ export interface WatchedConnection {
    * own.
    */
   readonly isWaitedFor: boolean
+  /** Whether such a connection is paused right now. */
+  readonly holdsUpOthers: boolean
   /** Whether the broker has stopped reading from the connection because a limit is reached. */
   readonly isPaused: boolean
   /** Whether the client is throttled. */
@@ -62,6 +66,7 @@ export class ConnectionWatch {
   #stalledSince: number
   #sendProgress = 0
   #isHurried = false
+  #holdsUpSince: number | undefined
   /** The time at which bytes last arrived or a response was last sent. */
   lastActivity: number
   /**
@@ -128,6 +133,10 @@ export class ConnectionWatch {
     const { pendingBytes, sendProgress, unfinishedBytes, isWaitedFor } = this.#connection
     if (pendingBytes === 0 || sendProgress !== this.#sendProgress) this.#stalledSince = now
     this.#sendProgress = sendProgress
+    this.#holdsUpSince = this.#connection.holdsUpOthers
+      ? Math.max(this.#holdsUpSince ?? now, this.unfinishedSince)
+      : undefined
+    if (now - (this.#holdsUpSince ?? now) >= HOLD_UP_MS) return 'slowRequests'
     if (this.#connection.isMuted) {
       this.#stalledSince = now
       this.lastActivity = now

@@ -5,17 +5,23 @@
  * fallen to three quarters of the limit.
  *
  * Unfinished requests alone could fill the memory, and then none of them could ever be completed. So one
- * connection at a time may complete its request even if the memory is full. Usage therefore exceeds the limit
- * by at most about one request.
+ * connection at a time may complete its request even if the memory is full. That stops if complete requests
+ * pile up, because they wait to be served. Requests of an ordinary size may go on longer than huge ones.
  */
 
 /** The broker reads from the connections again when usage has fallen to this fraction of the limit. */
 const RESUME_RATIO = 0.75
+/** Producers send at most 1 MiB by default. */
+const ORDINARY_BYTES_MAX = 2 << 20
+/** Ordinary requests are completed until the complete ones take this multiple of the limit. */
+const OVERDRAFT = 6
 
 /** Counts the memory of requests. There is one instance for small requests, and one for large ones. */
 export class MemoryBudget {
   readonly bytesMax: number
   #bytes = 0
+  /** The part of `#bytes` in requests that have arrived completely. */
+  #completeBytes = 0
   #isExhausted = false
   /** The number of times that the limit was exceeded. */
   timesExhausted = 0
@@ -33,6 +39,23 @@ export class MemoryBudget {
 
   get isExhausted(): boolean {
     return this.#isExhausted
+  }
+
+  get hasWaiters(): boolean {
+    return this.#waiters.size > 0
+  }
+
+  /** Counts a complete request. `takenBytes` of it were already counted while it arrived. */
+  addComplete(bytes: number, takenBytes: number): void {
+    this.#completeBytes += bytes
+    this.take(bytes - takenBytes)
+  }
+
+  removeComplete(bytes: number): void {
+    const wasPiledUp = this.#completeBytes > this.bytesMax
+    this.#completeBytes -= bytes
+    this.give(bytes)
+    if (wasPiledUp && !this.#finisher && this.hasWaiters) this.#wake()
   }
 
   take(bytes: number): void {
@@ -58,8 +81,9 @@ export class MemoryBudget {
    * a time has this right. The first connection for which this method is called gets the right, and keeps it
    * until `hasFinished` is called for the same connection.
    */
-  mayFinish(connection: object): boolean {
-    this.#finisher ??= connection
+  mayFinish(connection: object, requestBytes = 0): boolean {
+    const completeBytesMax = this.bytesMax * (requestBytes <= ORDINARY_BYTES_MAX ? OVERDRAFT : 1)
+    if (this.#completeBytes <= completeBytesMax) this.#finisher ??= connection
     return this.#finisher === connection
   }
 

@@ -9,8 +9,12 @@
  * - Only eight fetches read from disk at the same time.
  * - A client with more than one share of unread responses gets no further response until it has read them.
  *
- * Usage therefore exceeds the limit by at most one share per connection. A record batch is never split, so a
- * batch that is larger than a share counts with its full size.
+ * A batch is never split, and other responses cannot shrink at all, so usage can still grow with the number
+ * of connections. Three further levels bound it:
+ *
+ *   overdrawn   4 × the limit    large requests and queries wait, and `slow-readers` closes stalled clients
+ *   blocked     6 ×              fetches wait too
+ *   critical    8 ×              the clients with the most unread bytes are closed at once
  */
 import { Queue } from '../../base/queue.ts'
 
@@ -21,8 +25,8 @@ export const SHARE_BYTES = 256 << 10
  * for their turn.
  */
 const SHARES_READ_MAX = 8
-/** Fetches alone fill the memory, so `allowsWhole` refuses only at this multiple of the limit. */
-const OVERDRAFT = 4
+/** The further levels are multiples of at least this size, because a few responses must fit below them. */
+const LEVEL_BYTES_MIN = 16 << 20
 
 /** Memory that is reserved for a response while its records are being read. */
 export interface Reservation {
@@ -42,9 +46,16 @@ export class ResponseMemory {
   readonly #waiting = new Queue<() => void>()
   /** The number of times that the limit was exceeded. */
   timesExhausted = 0
+  timesOverdrawn = 0
+  /** Called when the memory is no longer overdrawn. */
+  onRoom = () => {}
+  /** Called when the memory becomes overdrawn or critical. */
+  onPressure = () => {}
+  readonly #levelBytes: number
 
   constructor(bytesMax: number) {
     this.bytesMax = bytesMax
+    this.#levelBytes = Math.max(bytesMax, LEVEL_BYTES_MIN)
   }
 
   get bytes(): number {
@@ -53,6 +64,18 @@ export class ResponseMemory {
 
   get isExhausted(): boolean {
     return this.#bytes > this.bytesMax
+  }
+
+  get isOverdrawn(): boolean {
+    return this.#bytes > 4 * this.#levelBytes
+  }
+
+  get #isBlocked(): boolean {
+    return this.#bytes > 6 * this.#levelBytes
+  }
+
+  get isCritical(): boolean {
+    return this.#bytes > 8 * this.#levelBytes
   }
 
   /**
@@ -67,18 +90,20 @@ export class ResponseMemory {
     const share = Math.min(wantedBytes, SHARE_BYTES)
     const free = this.bytesMax - this.#bytes
     if (share <= free) return this.#take(Math.min(wantedBytes, free), () => {})
-    if (isInMemory()) return this.#take(share, () => {})
-    const takeShare = () => this.#take(share, () => this.#passTurn())
-    if (this.#sharesBeingRead < SHARES_READ_MAX) {
+    if (!this.#isBlocked && isInMemory()) return this.#take(share, () => {})
+    const takeShare = () => {
       this.#sharesBeingRead++
-      return takeShare()
+      return this.#take(share, () => {
+        this.#sharesBeingRead--
+        this.#admitWaiting()
+      })
     }
+    if (this.#mayRead) return takeShare()
     return new Promise(resolve => this.#waiting.push(() => resolve(takeShare())))
   }
 
-  /** Returns whether a response that cannot be made smaller may take `bytes` now. */
-  allowsWhole(bytes: number): boolean {
-    return bytes <= SHARE_BYTES || this.#bytes <= OVERDRAFT * this.bytesMax
+  get #mayRead(): boolean {
+    return this.#sharesBeingRead < SHARES_READ_MAX && !this.#isBlocked
   }
 
   #take(bytes: number, settled: () => void): Reservation {
@@ -92,16 +117,19 @@ export class ResponseMemory {
     }
   }
 
-  #passTurn(): void {
-    const next = this.#waiting.shift()
-    if (next) next()
-    else this.#sharesBeingRead--
+  #admitWaiting(): void {
+    while (this.#waiting.length > 0 && this.#mayRead) this.#waiting.shift()!()
   }
 
   /** Adds `bytes` to the memory in use. A negative number reduces it. */
   add(bytes: number): void {
-    const wasExhausted = this.isExhausted
+    const { isExhausted: wasExhausted, isOverdrawn: wasOverdrawn, isCritical: wasCritical } = this
     this.#bytes += bytes
     if (this.isExhausted && !wasExhausted) this.timesExhausted++
+    if (this.isOverdrawn && !wasOverdrawn) this.timesOverdrawn++
+    if ((this.isOverdrawn && !wasOverdrawn) || (this.isCritical && !wasCritical)) this.onPressure()
+    if (!wasOverdrawn || bytes >= 0) return
+    this.#admitWaiting()
+    if (!this.isOverdrawn) this.onRoom()
   }
 }

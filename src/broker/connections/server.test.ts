@@ -90,6 +90,7 @@ describe('connections', () => {
       onBroken: error => broken.push(error),
       pool: new BufferPool(),
       throttle: { connected },
+      resources: bareContext(config).resources,
       responses: new ResponseMemory(128 << 20),
       limitHits,
       limiter,

@@ -5,6 +5,7 @@
  * its address (`connection_creation_rate`) is closed after a delay, so that the client gains nothing by
  * reconnecting immediately.
  */
+
 import type { AssertionError } from '../../base/assert.ts'
 import type { BufferPool } from '../../base/buffer-pool.ts'
 import { type Clock, waitAtMost } from '../../base/clock.ts'
@@ -19,6 +20,7 @@ import type { Logins } from '../logins/logins.ts'
 import type { Throttle } from '../quotas/throttle.ts'
 import type { Dispatcher } from '../requests/dispatch.ts'
 import type { Limit, LimitHits } from '../requests/limit-hits.ts'
+import type { RequestResources } from '../requests/request-resources.ts'
 import { type ListenerConfig, SERVICE_LISTENER } from '../settings/listeners.ts'
 import type { Config } from '../settings/load.ts'
 import { announcedAddress } from '../settings/quorum.ts'
@@ -27,12 +29,14 @@ import type { ConnectionLimiter } from './connection-limiter.ts'
 import { type ConnectionLimits, connectionLimitsOf } from './connection-limits.ts'
 import { RequestMemory } from './request-memory.ts'
 import type { ResponseMemory } from './response-memory.ts'
+import { SlowReaderEvictor } from './slow-readers.ts'
 
 /**
  * The largest number of connections whose closing is delayed. The delay slows down clients that open
  * connections faster than their quota allows. Any further connection above a quota is closed immediately.
  */
 const HELD_MAX = 1_000
+const LOGIN_MEMORY_BYTES = 8 << 20
 const FAILED_CONNECTIONS_MAX = 20
 
 const NO_CERTIFICATES: ReadonlyMap<string, ListenerTls> = new Map()
@@ -57,6 +61,7 @@ export interface ServerOptions {
   logger: Logger
   throttle: Pick<Throttle, 'connected'>
   responses: ResponseMemory
+  resources: RequestResources
   limitHits: LimitHits
   limiter: ConnectionLimiter
   /** Called if an assertion fails, after the server has closed all connections and stopped listening. */
@@ -67,6 +72,8 @@ export interface ServerOptions {
 export class Server {
   readonly #options: ServerOptions
   readonly memory: RequestMemory
+  readonly #loginMemory = new RequestMemory(LOGIN_MEMORY_BYTES)
+  readonly #evictor: SlowReaderEvictor
   readonly #received: ReceivedBytes
   readonly #connections = new Set<ClientConnection>()
   /** The last closed connections that were sent an error. A client that fails is often gone soon. */
@@ -84,6 +91,7 @@ export class Server {
     this.#options = options
     this.#connectionLimits = connectionLimitsOf(options.config)
     this.failedConnections = new Ring(FAILED_CONNECTIONS_MAX, options.clock)
+    this.#evictor = new SlowReaderEvictor(options.clock, options.responses, this.#connections)
     this.#received = new ReceivedBytes(options.pool)
     this.memory = new RequestMemory(options.config.value('loggerhead.request.memory.bytes'))
   }
@@ -161,6 +169,7 @@ export class Server {
    */
   async close(deadlineMs: number): Promise<void> {
     this.#isClosing = true
+    this.#evictor.close()
     await Promise.all(this.#listeners.map(listener => listener.close()))
     for (const connection of this.#held) connection.destroy()
     for (const connection of this.#connections) connection.end()
@@ -244,6 +253,8 @@ export class Server {
       clock,
       logger,
       memory: this.memory,
+      loginMemory: this.#loginMemory,
+      scheduler: this.#options.resources.scheduler,
       responses,
       counters: this.counters,
       limitHits,
@@ -259,6 +270,7 @@ export class Server {
     })
     this.counters.accepted++
     this.#connections.add(client)
+    this.#options.resources.setConnectionCount(this.#connections.size)
     return client
   }
 
@@ -324,6 +336,7 @@ export class Server {
 
   #forget(client: ClientConnection): void {
     this.#connections.delete(client)
+    this.#options.resources.setConnectionCount(this.#connections.size)
     if (client.usage.errors.length > 0 && client.listenerName !== SERVICE_LISTENER)
       this.failedConnections.add(client.summarize())
     if (this.#connections.size === 0) this.#whenEmpty?.()
@@ -331,5 +344,9 @@ export class Server {
 }
 
 function eventsOf(client: ClientConnection): ConnectionEvents {
-  return { data: bytes => client.receive(bytes), drain: () => client.drained(), close: () => client.closed() }
+  return {
+    data: bytes => client.receive(bytes),
+    drain: () => client.drained(),
+    close: () => client.disconnected(),
+  }
 }

@@ -124,6 +124,11 @@ export class FetchSessions {
     return planOf(sessionId, session.partitions, true)
   }
 
+  /** Returns the number of partitions in a session, or 0 if there is no such session. */
+  sizeOf(sessionId: number): number {
+    return this.#sessions.get(sessionId)?.partitions.size ?? 0
+  }
+
   close(sessionId: number): void {
     const session = this.#sessions.get(sessionId)
     if (!session) return

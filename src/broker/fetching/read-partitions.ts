@@ -32,6 +32,8 @@ type OpenResult = { -readonly [Field in keyof FetchPartitionResult]: FetchPartit
 
 /** Number of partitions whose files one request reads at the same time. */
 const READS_MAX = 4
+/** Number of partitions after which a large request may yield. */
+const PARTITIONS_PER_STEP = 256
 /** The epoch that means "unknown". Fetch accepts any negative epoch with this meaning, unlike other APIs. */
 const NO_EPOCH = -1
 const NOTHING = Buffer.alloc(0)
@@ -83,6 +85,8 @@ export async function readPartitions(
     for (const wanted of partitions) {
       while (underWay.length >= READS_MAX || (underWay.length > 0 && !budget.isCertainFor(wanted)))
         await underWay.shift()
+      const pause = fetched.length % PARTITIONS_PER_STEP === 0 && context.budget?.pause()
+      if (pause) await pause
       const granted = budget.grant(wanted)
       const one = readOne(wanted, request, context, granted, budget.usedBytes === 0)
       if (isPromise(one)) {

@@ -1,6 +1,5 @@
 /** Converts the context of a request to the form that the group coordinator uses. */
 import type { GroupRequestContext } from '../../coordinator/group-coordinator.ts'
-import type { Reserve } from '../../coordinator/groups/group-describer.ts'
 import { Operation, ResourceType } from '../../security/acl.ts'
 import type { RequestContext } from '../context.ts'
 import { isAllowedOnTopic, isGranted, isGrantedOnTopic } from '../requests/access.ts'
@@ -13,15 +12,4 @@ export function groupContextOf(context: RequestContext): GroupRequestContext {
       (isNamed ? isGrantedOnTopic : isAllowedOnTopic)(context, Operation.DESCRIBE, name),
   }
   return { version, clientId: clientId ?? '', clientHost: session.clientHost, visible }
-}
-
-/** Lets the descriptions of groups count towards `loggerhead.response.memory.bytes`. */
-export function reserverOf({ broker, holder }: RequestContext): Reserve {
-  return bytes => {
-    if (!broker.responses.allowsWhole(holder.heldBytes + bytes)) return false
-    holder.held ??= []
-    holder.heldBytes += bytes
-    broker.responses.add(bytes)
-    return true
-  }
 }

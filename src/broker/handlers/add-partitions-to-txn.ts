@@ -3,12 +3,14 @@
  * there. From version 4 on, only brokers may send it: the leader of a partition adds it when the first
  * records arrive (KIP-890).
  */
+
 import { ErrorCode } from '../../protocol/errors.ts'
 import { AddPartitionsToTxn } from '../../protocol/messages/add-partitions-to-txn.ts'
 import { Operation } from '../../security/acl.ts'
 import type { RequestContext } from '../context.ts'
 import { isGrantedOnTopic, requireClusterRight } from '../requests/access.ts'
 import { handler } from '../requests/handler.ts'
+import { budgetOf } from '../requests/metered-request.ts'
 import { requireTransactionRight } from '../requests/transaction-access.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
@@ -23,7 +25,7 @@ export const addPartitionsToTxn = handler(AddPartitionsToTxn, {
       const { errorCode } = wireErrorOf(error, broker)
       return version >= 4 ? { errorCode } : refused(request.v3AndBelowTopics, () => errorCode)
     }
-    if (version >= 4) return broker.transactions.addPartitions(request, context)
+    if (version >= 4) return broker.transactions.addPartitions(request, context, budgetOf(context))
     const topics = request.v3AndBelowTopics
     const denied = new Set(topics.map(({ name }) => name).filter(name => !mayWrite(name, context)))
     const faultOf = (topic: string, index: number) =>

@@ -4,30 +4,37 @@
  * The response does not wait until the partitions have moved. DescribeLogDirs shows the progress. If a
  * request names the directory that a partition is in, an unfinished move of this partition is cancelled.
  */
+
 import { KafkaError } from '../../protocol/errors.ts'
 import { AlterReplicaLogDirs } from '../../protocol/messages/alter-replica-log-dirs.ts'
 import { Operation } from '../../security/acl.ts'
 import type { RequestContext } from '../context.ts'
 import { requireClusterRight } from '../requests/access.ts'
 import { handler } from '../requests/handler.ts'
+import { budgetOf } from '../requests/metered-request.ts'
+import { mergeRepeatedPartitions } from '../requests/repeated-partitions.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
 export const alterReplicaLogDirs = handler(AlterReplicaLogDirs, {
   versions: [1, 2],
   notes:
     'Moves one partition at a time, as fast as the disks allow. A move that is interrupted by a stop or a crash is cancelled, and the partition stays in its directory.',
-  handle({ dirs }, context) {
-    const results = new Map<string, { partitionIndex: number; errorCode: number }[]>()
-    for (const { path, topics } of dirs) {
-      for (const { name, partitions } of topics) {
-        const answers = results.get(name) ?? []
-        results.set(name, answers)
-        for (const index of partitions) {
-          answers.push({ partitionIndex: index, errorCode: move(name, index, path, context) })
-        }
-      }
-    }
-    return { results: Array.from(results, ([topicName, partitions]) => ({ topicName, partitions })) }
+  async handle({ dirs }, context) {
+    const wanted = dirs.flatMap(({ path, topics }) =>
+      topics.map(({ name, partitions }) => ({
+        name,
+        partitions: partitions.map(index => ({ index, path })),
+      })),
+    )
+    const budget = budgetOf(context)
+    const results = await budget.startEach(mergeRepeatedPartitions(wanted), async ({ name, partitions }) => ({
+      topicName: name,
+      partitions: await budget.startEach(partitions, ({ index, path }) => ({
+        partitionIndex: index,
+        errorCode: move(name, index, path, context),
+      })),
+    }))
+    return { results }
   },
 })
 

@@ -17,6 +17,7 @@ import { type Handler, handler } from '../requests/handler.ts'
 
 export const apiVersions: Handler = handler(ApiVersions, {
   versions: [0, 5],
+  kind: 'dialog',
   notes:
     'Requests in an unknown version get a response in version 0 with UNSUPPORTED_VERSION (35). A client that expects another cluster or node gets REBOOTSTRAP_REQUIRED (129).',
   handle(request, { version, broker, session }) {

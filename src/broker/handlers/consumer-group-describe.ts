@@ -2,14 +2,15 @@
 import { BLANK_CONSUMER_DESCRIPTION } from '../../coordinator/groups/group-describer.ts'
 import { ConsumerGroupDescribe } from '../../protocol/messages/consumer-group-describe.ts'
 import { describedFor, offersProtocol } from '../groups/group-access.ts'
-import { reserverOf } from '../groups/group-context.ts'
 import { handler } from '../requests/handler.ts'
+import { budgetOf } from '../requests/metered-request.ts'
 
 export const consumerGroupDescribe = handler(ConsumerGroupDescribe, {
   versions: [0, 1],
+  kind: 'query',
   isAdvertised: broker => offersProtocol(broker, 'consumer'),
   async handle(request, context) {
-    const described = await context.broker.groups.describe.consumer(request.groupIds, reserverOf(context))
+    const described = await context.broker.groups.describe.consumer(request.groupIds, budgetOf(context))
     const groups = described.map(group => {
       const topics = () =>
         group.members

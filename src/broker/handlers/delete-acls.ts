@@ -13,7 +13,7 @@ const SUCCESS = { errorCode: ErrorCode.NONE, errorMessage: null }
 export const deleteAcls = handler(DeleteAcls, {
   versions: [1, 3],
   isForController: (_, context) => mayAlterCluster(context),
-  notes: 'If two filters match the same rule, only the first one returns it.',
+  notes: 'A response repeats at most 1,000 rules that an earlier filter has already matched.',
   async handle({ filters }, context) {
     const { broker } = context
     try {

@@ -5,16 +5,22 @@
 import { DeleteRecords, type DeleteRecordsPartition } from '../../protocol/messages/delete-records.ts'
 import type { RequestContext } from '../context.ts'
 import { handler } from '../requests/handler.ts'
+import { budgetOf } from '../requests/metered-request.ts'
+import { mergeRepeatedPartitions } from '../requests/repeated-partitions.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
 export const deleteRecords = handler(DeleteRecords, {
   versions: [0, 2],
   async handle(request, context) {
-    const topics = request.topics.map(async ({ name, partitions }) => ({
-      name,
-      partitions: await Promise.all(partitions.map(wanted => deleteBefore(name, wanted, context))),
-    }))
-    return { topics: await Promise.all(topics) }
+    const budget = budgetOf(context)
+    const topics = budget.startEach(
+      mergeRepeatedPartitions(request.topics),
+      async ({ name, partitions }) => ({
+        name,
+        partitions: await budget.startEach(partitions, wanted => deleteBefore(name, wanted, context)),
+      }),
+    )
+    return { topics: await topics }
   },
 })
 

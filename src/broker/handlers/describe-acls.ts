@@ -9,6 +9,7 @@ import { wireErrorOf } from '../requests/wire-error.ts'
 
 export const describeAcls = handler(DescribeAcls, {
   versions: [1, 3],
+  kind: 'query',
   handle(request, context) {
     const { broker } = context
     try {

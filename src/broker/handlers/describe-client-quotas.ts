@@ -5,6 +5,7 @@ import { wireErrorOf } from '../requests/wire-error.ts'
 
 export const describeClientQuotas = handler(DescribeClientQuotas, {
   versions: [0, 1],
+  kind: 'query',
   handle({ components, strict }, { broker }) {
     try {
       const found = broker.cluster.metadata.clientQuotas.find(components, strict)

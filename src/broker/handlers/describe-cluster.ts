@@ -18,6 +18,7 @@ const BROKERS = 1
 
 export const describeCluster = handler(DescribeCluster, {
   versions: [0, 2],
+  kind: 'query',
   handle(request, context) {
     const { cluster } = context.broker
     if (request.endpointType !== BROKERS) {

@@ -1,4 +1,5 @@
 /** DescribeConfigs: returns the settings of resources, and the source of each value. */
+
 import { ConfigResource } from '../../cluster/metadata/metadata.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import {
@@ -9,6 +10,7 @@ import {
 import { findTopicNameFault } from '../../storage/log/segment-names.ts'
 import type { BrokerContext, RequestContext } from '../context.ts'
 import { handler } from '../requests/handler.ts'
+import { budgetOf } from '../requests/metered-request.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 import {
   type DescribedConfig,
@@ -22,11 +24,12 @@ import {
 
 export const describeConfigs = handler(DescribeConfigs, {
   versions: [1, 4],
+  kind: 'query',
   notes: 'Loggers are `root` and `loggerhead`, which writes all lines.',
-  handle(request, context) {
+  async handle(request, context) {
     const stranger = request.resources.find(({ resourceType }) => !KINDS.has(resourceType))
     if (stranger) return { results: refuseAll(request.resources, stranger.resourceType) }
-    const results = request.resources.map(resource =>
+    const results = await budgetOf(context).answerEach(request.resources, resource =>
       describe(resource, request.includeSynonyms, request.includeDocumentation, context),
     )
     return { results }

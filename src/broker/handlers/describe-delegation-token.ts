@@ -18,6 +18,7 @@ import type { IssuedToken } from '../token-issuer.ts'
 
 export const describeDelegationToken = handler(DescribeDelegationToken, {
   versions: [1, 3],
+  kind: 'query',
   handle({ owners }, context) {
     const { broker, session } = context
     const wanted = owners?.map(({ principalType, principalName }) => `${principalType}:${principalName}`)

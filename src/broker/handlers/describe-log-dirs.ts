@@ -22,6 +22,7 @@ import { handler } from '../requests/handler.ts'
 
 export const describeLogDirs = handler(DescribeLogDirs, {
   versions: [1, 5],
+  kind: 'query',
   handle({ topics, keysTimeoutMs }, { broker, session }) {
     const isWanted = wantedBy(topics)
     const replicas = replicasOf(broker.cluster, isWanted)

@@ -2,20 +2,24 @@
  * DescribeProducers: returns the idempotent producers that a partition remembers, and the start offsets of
  * their open transactions.
  */
+
 import { KafkaError } from '../../protocol/errors.ts'
 import { DescribeProducers } from '../../protocol/messages/describe-producers.ts'
 import type { ResponseOf } from '../../protocol/schema.ts'
 import { findTopicNameFault } from '../../storage/log/segment-names.ts'
 import type { RequestContext } from '../context.ts'
 import { handler } from '../requests/handler.ts'
+import { budgetOf } from '../requests/metered-request.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
 export const describeProducers = handler(DescribeProducers, {
   versions: [0, 0],
-  handle(request, context) {
-    const topics = request.topics.map(({ name, partitionIndexes }) => ({
+  kind: 'query',
+  async handle(request, context) {
+    const budget = budgetOf(context)
+    const topics = await budget.answerEach(request.topics, async ({ name, partitionIndexes }) => ({
       name,
-      partitions: partitionIndexes.map(index => describe(name, index, context)),
+      partitions: await budget.answerEach(partitionIndexes, index => describe(name, index, context)),
     }))
     return { topics }
   },

@@ -14,6 +14,7 @@ import { handler } from '../requests/handler.ts'
 
 export const describeQuorum = handler(DescribeQuorum, {
   versions: [0, 2],
+  kind: 'query',
   isForController: true,
   notes: 'The quorum of __cluster_metadata partition 0.',
   handle(request, { broker: { cluster, config }, session }) {

@@ -5,6 +5,7 @@
  * The cursor tells where the next page begins. This can be in the middle of a topic. If the request names no
  * topics, all topics are returned.
  */
+
 import { nodesOf, type TopicImage } from '../../cluster/metadata/metadata.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { DescribeTopicPartitions } from '../../protocol/messages/describe-topic-partitions.ts'
@@ -16,20 +17,22 @@ import { leadershipOf } from '../partition-leadership.ts'
 import { isAllowedOnTopic, isGrantedOnTopic } from '../requests/access.ts'
 import { topicOperations } from '../requests/authorized-operations.ts'
 import { handler } from '../requests/handler.ts'
+import { budgetOf } from '../requests/metered-request.ts'
 
 export const describeTopicPartitions = handler(DescribeTopicPartitions, {
   versions: [0, 0],
+  kind: 'query',
   notes: 'The lists of eligible leader replicas are always empty.',
   async handle(request, context) {
     const names = namesFrom(request, context)
     if (!names) return refuse(request)
-    const { cluster, config, turnBudget } = context.broker
+    const { cluster, config } = context.broker
     const wanted = Math.min(request.responsePartitionLimit, config.value('max.request.partition.size.limit'))
     let room = Math.max(1, wanted)
     const topics: Topic[] = []
     let count = 0
     for (const name of names) {
-      if (++count % TOPICS_PER_STEP === 0) await turnBudget.pause()
+      if (++count % TOPICS_PER_STEP === 0) await budgetOf(context).pause()
       if (request.topics.length === 0 && !isAllowedOnTopic(context, Operation.DESCRIBE, name)) continue
       if (room === 0) return { topics, nextCursor: { topicName: name, partitionIndex: 0 } }
       if (!isGrantedOnTopic(context, Operation.DESCRIBE, name)) {

@@ -9,6 +9,7 @@ import { handler } from '../requests/handler.ts'
 
 export const describeUserScramCredentials = handler(DescribeUserScramCredentials, {
   versions: [0, 0],
+  kind: 'query',
   handle({ users }, { broker }) {
     const { credentials } = broker.cluster.metadata
     const counts = new Map<string, number>()

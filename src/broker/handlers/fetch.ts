@@ -18,6 +18,7 @@
  * - v13: topics are identified by id (KIP-516).
  * - v15: the replica id is in another field. Only brokers send a replica id.
  */
+
 import { type Partition, requireIsolationLevel } from '../../cluster/partitions/partition.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { Fetch, type FetchPartitionResult, type FetchTopicResult } from '../../protocol/messages/fetch.ts'
@@ -30,6 +31,7 @@ import { waitForAppend } from '../fetching/waiting-fetches.ts'
 import { requireFewPartitions } from '../partition-count.ts'
 import { endpointsOf } from '../requests/current-leader.ts'
 import { handler } from '../requests/handler.ts'
+import { flowOf } from '../requests/request-scheduler.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
 type Request = RequestOf<typeof Fetch>
@@ -37,14 +39,17 @@ type Response = ResponseOf<typeof Fetch>
 
 export const fetch = handler(Fetch, {
   versions: [4, 18],
+  kind: 'poll',
   notes:
     'Only brokers may send a replica id; clients that do get CLUSTER_AUTHORIZATION_FAILED. ' +
     'Followers serve only consumers in their own rack.',
+  impliedEntries: ({ sessionId }, { broker }) => broker.fetchSessions.sizeOf(sessionId),
   async handle(request, context) {
     const { broker } = context
     try {
       refuseReplicas(request)
       requireIsolationLevel(request.isolationLevel)
+      if (context.budget) requireFewPartitions(namedPartitionsOf(request), broker.config)
       const plan = broker.fetchSessions.plan(request)
       requireFewPartitions(plan.partitions.length, broker.config)
       broker.consumerObserver?.onFetch(context, plan.partitions)
@@ -63,7 +68,7 @@ export const fetch = handler(Fetch, {
 })
 
 async function fetchAll(plan: FetchPlan, request: Request, context: RequestContext): Promise<Fetched[]> {
-  const { clock, settings } = context.broker
+  const { clock, settings, resources } = context.broker
   const arrivedAt = clock.mono()
   let isClosing = false
   const bytesMax = context.broker.throttle.fetchBytesMax(context)
@@ -75,7 +80,7 @@ async function fetchAll(plan: FetchPlan, request: Request, context: RequestConte
     const loads = fetched.filter(({ pending }) => pending).map(({ pending }) => pending!.retry)
     const isCold = bytes === 0 && loads.length > 0
     const waitMsMax = isCold ? settings.value('remote.fetch.max.wait.ms') : request.maxWaitMs
-    const remainingMs = arrivedAt + waitMsMax - clock.mono()
+    const remainingMs = resources.pollWaitMs(!!context.budget, clock.mono() - arrivedAt, waitMsMax)
     const isEnough = bytes > 0 ? filledBytes >= bytesMin || isCut : bytesMin <= 0 && !isCold
     if (isEnough || isClosing || remainingMs <= 0 || fetched.some(isUrgent)) return fetched
     const waitable = new Map<Partition, number>()
@@ -85,10 +90,17 @@ async function fetchAll(plan: FetchPlan, request: Request, context: RequestConte
     const isFollowing = request.rackId !== '' && awaitCommits(waitable.keys(), context.broker)
     const waitMs = isFollowing ? Math.min(remainingMs, FOLLOWER_WAIT_MS) : remainingMs
     const why = await waitForAppend(waitable, waitMs, context.session, clock, loads)
+    // One append may wake thousands of fetches.
+    if (!resources.scheduler.hasTime(clock.mono()))
+      await resources.scheduler.nextTurn(flowOf(Fetch.name, context.session))
     if (context.session.isClosed) return []
     // The broker is closing the connection, so return the records that are available now.
     isClosing = why === 'closed'
   }
+}
+
+function namedPartitionsOf({ topics }: Request): number {
+  return topics.reduce((sum, { partitions }) => sum + partitions.length, 0)
 }
 
 /** Returns whether the client must hear of this result before there are new records. */

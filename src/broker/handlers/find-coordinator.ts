@@ -2,6 +2,7 @@
  * FindCoordinator: returns the node that coordinates a group, a transactional id or a share partition. From
  * v4, a request can name several of them. The first request for a type creates the topic of its coordinators.
  */
+
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import type { TopicImage } from '../../cluster/metadata/metadata.ts'
 import { coordinatorPartition } from '../../coordinator/group-coordinator.ts'
@@ -13,6 +14,7 @@ import { offsetsTopic, shareStateTopic, transactionsTopic } from '../internal-to
 import { isGranted, requireClusterRight } from '../requests/access.ts'
 import { brokerAddress } from '../requests/broker-addresses.ts'
 import { handler } from '../requests/handler.ts'
+import { budgetOf } from '../requests/metered-request.ts'
 import { requireTransactionRight } from '../requests/transaction-access.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
@@ -25,9 +27,10 @@ const SHARE_KEY = /^.+:[\w-]{22}:\d+$/s
 
 export const findCoordinator = handler(FindCoordinator, {
   versions: [0, 6],
+  kind: 'query',
   async handle(request, context) {
     const keys = context.version >= 4 ? request.coordinatorKeys : [request.key]
-    const coordinators = await Promise.all(keys.map(key => find(key, request.keyType, context)))
+    const coordinators = await budgetOf(context).startEach(keys, key => find(key, request.keyType, context))
     if (context.version >= 4) return { coordinators }
     const found = coordinators[0]!
     // Up to v3, Kafka's message for success is the name of the code. From v4 on, it is empty.

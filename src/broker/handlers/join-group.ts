@@ -10,9 +10,13 @@ import { handler } from '../requests/handler.ts'
 
 export const joinGroup = handler(JoinGroup, {
   versions: [0, 9],
+  kind: 'dialog',
   notes: 'In a classic group, clients assign the partitions: the response to the leader lists all members.',
   handle(request, context) {
     context.broker.consumerObserver?.onJoin(context, request.groupId)
-    return context.broker.groups.join(request, groupContextOf(context))
+    const joined = context.broker.groups.join(request, groupContextOf(context))
+    // The group has counted what it keeps. The request must not hold the rest while it waits.
+    request.protocols = []
+    return joined
   },
 })

@@ -11,6 +11,7 @@ import { handler } from '../requests/handler.ts'
 
 export const listConfigResources = handler(ListConfigResources, {
   versions: [0, 1],
+  kind: 'query',
   handle({ resourceTypes }, { version, broker }) {
     const { cluster } = broker
     const known: readonly number[] = version === 0 ? [ConfigResource.CLIENT_METRICS] : ALL

@@ -11,6 +11,7 @@ const { DESCRIBE } = Operation
 
 export const listGroups = handler(ListGroups, {
   versions: [0, 5],
+  kind: 'query',
   async handle(request, context) {
     const answer = await context.broker.groups.list(request)
     if (isAllowedOnCluster(context, DESCRIBE)) return answer

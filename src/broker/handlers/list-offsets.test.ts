@@ -39,6 +39,6 @@ test('refuses unknown isolation levels and repeated partitions', async () => {
   }
   expect(await ask([[0, 1]], 1)).toEqual([0, 0])
   expect(await ask([[0, 1]], 2)).toEqual([ErrorCode.INVALID_REQUEST, ErrorCode.INVALID_REQUEST])
-  expect(await ask([[0, 1, 0]])).toEqual([ErrorCode.INVALID_REQUEST, 0, ErrorCode.INVALID_REQUEST])
-  expect(await ask([[0], [1, 0]])).toEqual([ErrorCode.INVALID_REQUEST, 0, ErrorCode.INVALID_REQUEST])
+  expect(await ask([[0, 1, 0]])).toEqual([ErrorCode.INVALID_REQUEST, 0])
+  expect(await ask([[0], [1, 0]])).toEqual([ErrorCode.INVALID_REQUEST, 0])
 })

@@ -13,6 +13,7 @@
  * From v4, the request contains a leader epoch, which is checked. From v10, it may limit the time for a
  * search in the bucket.
  */
+
 import { withinTime } from '../../base/clock.ts'
 import { requireIsolationLevel } from '../../cluster/partitions/partition.ts'
 import { KafkaError } from '../../protocol/errors.ts'
@@ -25,6 +26,8 @@ import type { RequestOf } from '../../protocol/schema.ts'
 import type { RequestContext } from '../context.ts'
 import { requireFewPartitions } from '../partition-count.ts'
 import { handler } from '../requests/handler.ts'
+import { budgetOf } from '../requests/metered-request.ts'
+import { mergeRepeatedPartitions } from '../requests/repeated-partitions.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
 export const listOffsets = handler(ListOffsets, {
@@ -38,11 +41,17 @@ export const listOffsets = handler(ListOffsets, {
       return { topics: refuseEach(request.topics, wireErrorOf(error, broker).errorCode) }
     }
     const repeated = repeatedPartitions(request.topics)
-    const topics = request.topics.map(async ({ name, partitions }) => ({
-      name,
-      partitions: await Promise.all(partitions.map(query => answer(name, query, request, repeated, context))),
-    }))
-    return { topics: await Promise.all(topics) }
+    const budget = budgetOf(context)
+    const topics = budget.startEach(
+      mergeRepeatedPartitions(request.topics),
+      async ({ name, partitions }) => ({
+        name,
+        partitions: await budget.startEach(partitions, query =>
+          answer(name, query, request, repeated, context),
+        ),
+      }),
+    )
+    return { topics: await topics }
   },
 })
 

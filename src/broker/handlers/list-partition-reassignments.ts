@@ -6,6 +6,7 @@ import { handler } from '../requests/handler.ts'
 
 export const listPartitionReassignments = handler(ListPartitionReassignments, {
   versions: [0, 0],
+  kind: 'query',
   isForController: true,
   handle({ topics: wanted }, { broker }) {
     const { metadata } = broker.cluster
@@ -23,8 +24,9 @@ export const listPartitionReassignments = handler(ListPartitionReassignments, {
 
 function reassigned({ counts }: Metadata, topic: TopicImage | undefined, indexes?: readonly number[]) {
   if (!topic) return []
-  const partitions = [...(counts.moving.get(topic.topicId) ?? [])]
-    .filter(index => indexes?.includes(index) ?? true)
+  const moving = counts.moving.get(topic.topicId)
+  const partitions = [...new Set(indexes ?? moving)]
+    .filter(index => moving?.has(index))
     .sort((a, b) => a - b)
     .map(partitionIndex => {
       const image = topic.partitions[partitionIndex]!

@@ -13,6 +13,7 @@
  * - v10: the response contains topic ids.
  * - v12: the request can identify topics by id.
  */
+
 import type { TopicImage } from '../../cluster/metadata/metadata.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { Metadata, type MetadataRequestTopic, type MetadataTopic } from '../../protocol/messages/metadata.ts'
@@ -30,11 +31,13 @@ import {
 import { clusterOperations, NOT_ASKED, topicOperations } from '../requests/authorized-operations.ts'
 import { brokerAddresses } from '../requests/broker-addresses.ts'
 import { handler } from '../requests/handler.ts'
+import { budgetOf } from '../requests/metered-request.ts'
 import type { WantedTopic } from '../requests/topic-encoder.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
 export const metadata = handler(Metadata, {
   versions: [0, 13],
+  kind: 'query',
   notes: 'When a request creates a topic, the response already contains its leaders.',
   encodesParts: true,
   async handle(request, context) {
@@ -47,7 +50,7 @@ export const metadata = handler(Metadata, {
     // The topics are encoded apart from the response, so `respond` does not see their errors.
     const failed = found.find(one => 'errorCode' in one)
     if (failed) context.session.usage?.noteError(Metadata.name, failed.errorCode, failed.name ?? undefined)
-    const topics = await broker.topicEncoder.encode(found, { version, operationsOn })
+    const topics = await broker.topicEncoder.encode(found, { version, operationsOn }, budgetOf(context))
     return {
       brokers: brokerAddresses(context),
       clusterId: cluster.clusterId,
@@ -67,11 +70,11 @@ type Request = RequestOf<typeof Metadata>
 
 /** Returns all topics that the client may see. */
 async function findAll(context: RequestContext): Promise<TopicImage[]> {
-  const { cluster, turnBudget } = context.broker
+  const { cluster } = context.broker
   const visible: TopicImage[] = []
   let count = 0
   for (const known of [...cluster.metadata.topics]) {
-    if (++count % TOPICS_PER_STEP === 0) await turnBudget.pause()
+    if (++count % TOPICS_PER_STEP === 0) await budgetOf(context).pause()
     const topic = isAllowedOnTopic(context, DESCRIBE, known.name) && (await cluster.whenUsable(known))
     if (topic) visible.push(topic)
   }
@@ -87,7 +90,7 @@ async function findTopics(request: Request, context: RequestContext): Promise<Wa
       unknownTopic({ name: name ?? '', topicId }, ErrorCode.INVALID_REQUEST),
     )
   }
-  return Promise.all(withoutRepetition(wanted).map(one => findWanted(one, request, context)))
+  return budgetOf(context).startEach(withoutRepetition(wanted), topic => findWanted(topic, request, context))
 }
 
 /** Removes duplicates, because the response contains each topic only once, as in Kafka. */

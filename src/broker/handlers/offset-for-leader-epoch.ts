@@ -2,6 +2,7 @@
  * OffsetForLeaderEpoch: returns the end offset of a leader epoch. A client uses it to detect that the log was
  * truncated, and that records it has read no longer exist (KIP-320).
  */
+
 import { KafkaError } from '../../protocol/errors.ts'
 import {
   type EpochEndOffset,
@@ -10,18 +11,20 @@ import {
 } from '../../protocol/messages/offset-for-leader-epoch.ts'
 import type { RequestContext } from '../context.ts'
 import { handler } from '../requests/handler.ts'
+import { budgetOf } from '../requests/metered-request.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
 export const offsetForLeaderEpoch = handler(OffsetForLeaderEpoch, {
   versions: [2, 4],
   async handle(request, context) {
-    const topics = request.topics.map(async ({ topic, partitions }) => ({
+    const budget = budgetOf(context)
+    const topics = budget.startEach(request.topics, async ({ topic, partitions }) => ({
       topic,
-      partitions: await Promise.all(
-        partitions.map(query => answer(topic, query, request.replicaId, context)),
+      partitions: await budget.startEach(partitions, query =>
+        answer(topic, query, request.replicaId, context),
       ),
     }))
-    return { topics: await Promise.all(topics) }
+    return { topics: await topics }
   },
 })
 

@@ -5,6 +5,7 @@ import { handler } from '../requests/handler.ts'
 
 export const saslAuthenticate = handler(SaslAuthenticate, {
   versions: [0, 2],
+  kind: 'dialog',
   handle({ authBytes }, { session: { login } }) {
     if (login) return login.authenticate(authBytes)
     const errorMessage = 'This listener has no logins'

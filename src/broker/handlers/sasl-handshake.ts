@@ -8,6 +8,7 @@ import { handler } from '../requests/handler.ts'
 
 export const saslHandshake = handler(SaslHandshake, {
   versions: [0, 1],
+  kind: 'dialog',
   handle({ mechanism }, { session: { login }, version }) {
     return login?.handshake(mechanism, version) ?? { errorCode: ErrorCode.ILLEGAL_SASL_STATE, mechanisms: [] }
   },

@@ -29,8 +29,11 @@ type Request = RequestOf<typeof ShareFetch>
 
 export const shareFetch = handler(ShareFetch, {
   versions: [1, 2],
+  kind: 'poll',
   isAdvertised: broker => offersProtocol(broker, 'share'),
   notes: 'The response leaves as soon as it has a record, even if minBytes is larger.',
+  impliedEntries: ({ groupId, memberId }, { broker }) =>
+    broker.sharing.sessions.find(groupId ?? '', memberId ?? '')?.partitions.size ?? 0,
   async handle(request, context) {
     const { broker, session: connection } = context
     try {
@@ -39,7 +42,12 @@ export const shareFetch = handler(ShareFetch, {
       const refusal = wireErrorOf(error, broker)
       // Clients ask again at once.
       if (refusal.errorCode === ErrorCode.SHARE_SESSION_LIMIT_REACHED)
-        await waitForAppend(new Map(), request.maxWaitMs, connection, broker.clock)
+        await waitForAppend(
+          new Map(),
+          broker.resources.pollWaitMs(!!context.budget, 0, request.maxWaitMs),
+          connection,
+          broker.clock,
+        )
       return { ...refusal, acquisitionLockTimeoutMs: 0, responses: [], nodeEndpoints: [] }
     }
   },

@@ -3,18 +3,19 @@ import { BLANK_DESCRIPTION } from '../../coordinator/groups/group-describer.ts'
 import { topicsOf } from '../../coordinator/groups/streams/topology.ts'
 import { StreamsGroupDescribe } from '../../protocol/messages/streams-group-describe.ts'
 import { describedFor, offersProtocol } from '../groups/group-access.ts'
-import { reserverOf } from '../groups/group-context.ts'
 import { handler } from '../requests/handler.ts'
+import { budgetOf } from '../requests/metered-request.ts'
 
 export const streamsGroupDescribe = handler(StreamsGroupDescribe, {
   versions: [0, 1],
+  kind: 'query',
   isAdvertised: broker => offersProtocol(broker, 'streams'),
   async handle(request, context) {
     const { groupIds, includeTopologyDescription } = request
     const described = await context.broker.groups.describe.streams(
       groupIds,
       includeTopologyDescription,
-      reserverOf(context),
+      budgetOf(context),
     )
     const groups = described.map(group => {
       const topics = () => (group.topology ? [...topicsOf(group.topology)] : [])

@@ -8,5 +8,11 @@ import { handler } from '../requests/handler.ts'
 
 export const syncGroup = handler(SyncGroup, {
   versions: [0, 5],
-  handle: (request, context) => context.broker.groups.sync(request, groupContextOf(context)),
+  kind: 'dialog',
+  handle(request, context) {
+    const synced = context.broker.groups.sync(request, groupContextOf(context))
+    // The group ignores the assignments of followers. Their requests must not hold them while they wait.
+    request.assignments = []
+    return synced
+  },
 })

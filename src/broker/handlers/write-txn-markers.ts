@@ -2,6 +2,7 @@
  * WriteTxnMarkers: ends transactions in partitions that this broker leads. Coordinators send it, and so does
  * an administrator who aborts a transaction without a coordinator (KIP-664).
  */
+
 import { ErrorCode } from '../../protocol/errors.ts'
 import { WriteTxnMarkers } from '../../protocol/messages/write-txn-markers.ts'
 import type { Producer } from '../../protocol/record-batch.ts'
@@ -9,7 +10,9 @@ import type { ResponseOf } from '../../protocol/schema.ts'
 import { Operation } from '../../security/acl.ts'
 import { isAllowedOnCluster, isGrantedOnCluster } from '../requests/access.ts'
 import { handler } from '../requests/handler.ts'
+import { budgetOf } from '../requests/metered-request.ts'
 import { refuseAll } from '../requests/refuse-all.ts'
+import { mergeRepeatedPartitions } from '../requests/repeated-partitions.ts'
 
 type Response = ResponseOf<typeof WriteTxnMarkers>
 
@@ -21,23 +24,28 @@ export const writeTxnMarkers = handler(WriteTxnMarkers, {
       isAllowedOnCluster(context, Operation.ALTER) || isGrantedOnCluster(context, Operation.CLUSTER_ACTION)
     const error = { errorCode: ErrorCode.CLUSTER_AUTHORIZATION_FAILED, errorMessage: null }
     if (!isAllowed) return refuseAll(WriteTxnMarkers, request, context, error) as Response
-    const written = request.markers.map(async marker => {
+    const budget = budgetOf(context)
+    const distinct = new Map(request.markers.map(marker => [JSON.stringify(marker), marker]))
+    const written = budget.startEach([...distinct.values()], async marker => {
       const { producerId, producerEpoch, transactionResult: isCommit, coordinatorEpoch } = marker
       const hasNewEpoch = marker.transactionVersion >= 2
       const end = { producerId, producerEpoch, isCommit, coordinatorEpoch, hasNewEpoch }
-      const topics = marker.topics.map(async topic => {
-        const { name, partitionIndexes } = topic
-        // The log must have no marker that belongs to nobody.
-        const fault = findFault(marker)
-        const codes = fault ? [] : await broker.participants.endHere(end, topic)
-        const partitions = partitionIndexes.map((partitionIndex, i) => {
-          return { partitionIndex, errorCode: codes[i] ?? fault }
-        })
-        return { name, partitions }
-      })
-      return { producerId, topics: await Promise.all(topics) }
+      // The log must have no marker that belongs to nobody.
+      const fault = findFault(marker)
+      const named = marker.topics.map(({ name, partitionIndexes, leaderEpochs }) => ({
+        name,
+        partitions: partitionIndexes.map((index, at) => ({ index, leaderEpoch: leaderEpochs[at] })),
+      }))
+      const topics = budget.startEach(mergeRepeatedPartitions(named), async ({ name, partitions }) => ({
+        name,
+        partitions: await budget.startEach(partitions, async ({ index, leaderEpoch }) => ({
+          partitionIndex: index,
+          errorCode: fault || (await broker.participants.endInPartition(end, name, index, leaderEpoch)),
+        })),
+      }))
+      return { producerId, topics: await topics }
     })
-    return { markers: await Promise.all(written) }
+    return { markers: await written }
   },
 })
 

@@ -5,6 +5,7 @@
  * If the limit is a setting or a constant, its value is also a metric, with the suffix `_max`. Alert rules
  * can then refer to the value instead of repeating it.
  */
+
 import type { BufferPool } from '../../base/buffer-pool.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { HostProcess } from '../../base/host-process.ts'
@@ -31,6 +32,7 @@ import { TRACKED_CLIENTS_MAX } from '../quotas/quota-accounts.ts'
 import type { Throttle } from '../quotas/throttle.ts'
 import type { Dispatcher } from '../requests/dispatch.ts'
 import type { LimitHits } from '../requests/limit-hits.ts'
+import type { RequestResources } from '../requests/request-resources.ts'
 import type { SettingsReader } from '../settings/broker-settings.ts'
 import type { Config } from '../settings/load.ts'
 import type { Sharing } from '../sharing/open-sharing.ts'
@@ -76,6 +78,7 @@ export interface MeasuredParts extends Pick<BrokerContext, 'certificates'> {
   throttle: Throttle
   telemetry: ClientTelemetry
   responses: ResponseMemory
+  resources: RequestResources
   limitHits: LimitHits
   loop: LoopWatch
   housekeeping: Housekeeping

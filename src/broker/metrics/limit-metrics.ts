@@ -2,6 +2,7 @@
  * Registers the metrics of limits. They show how often each limit was reached. For some limits, they also
  * show the current usage. docs/reference/limits.md lists all limits.
  */
+
 import type { Metrics } from '../../base/metrics.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { ProducerLimit } from '../../storage/log/producers/producer-limit.ts'
@@ -10,6 +11,7 @@ import type { Server } from '../connections/server.ts'
 import type { FetchSessions } from '../fetching/fetch-sessions.ts'
 import type { Logins } from '../logins/logins.ts'
 import type { LimitHits } from '../requests/limit-hits.ts'
+import type { RequestResources } from '../requests/request-resources.ts'
 import type { ClientTelemetry } from '../telemetry/client-telemetry.ts'
 import type { LoopWatch } from './loop-watch.ts'
 
@@ -20,6 +22,7 @@ export interface LimitedParts {
   fetchSessions: FetchSessions
   telemetry: ClientTelemetry
   responses: ResponseMemory
+  resources: RequestResources
   limitHits: LimitHits
   logins: Logins
   loop: LoopWatch
@@ -27,7 +30,7 @@ export interface LimitedParts {
 
 export function registerLimitMetrics(metrics: Metrics, parts: LimitedParts): void {
   readHits(parts)
-  const { limitHits, responses, loop } = parts
+  const { limitHits, responses, resources, loop } = parts
   metrics.counter(
     'loggerhead_limit_hits_total',
     'How often each limit was reached, by the setting that defines it.',
@@ -42,6 +45,11 @@ export function registerLimitMetrics(metrics: Metrics, parts: LimitedParts): voi
     'loggerhead_response_bytes_held_max',
     'The setting loggerhead.response.memory.bytes.',
     () => responses.bytesMax,
+  )
+  metrics.gauge(
+    'loggerhead_requests_waiting_for_memory',
+    'Large requests that wait until others have finished, or until clients have read their responses.',
+    () => resources.serving.waitingCount + resources.polling.waitingCount,
   )
   metrics.counter(
     'loggerhead_event_loop_blocked_total',

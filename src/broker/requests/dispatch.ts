@@ -27,6 +27,8 @@ class RefusedRequest extends Error {
 export type EncodedResponse = Buffer[] | null
 
 const API_KEYS_MAX = 100
+/** Strings are decoded into the heap in one turn. The longest names of 30,000 topics have less than half. */
+const TEXT_BYTES_MAX = 16 << 20
 
 /** The number of requests that were served for one API, and how long they took. */
 export interface Traffic {
@@ -64,6 +66,7 @@ export class Dispatcher implements RequestDispatcher {
     this.#decodeLimits = {
       elementsMax: config.value('loggerhead.request.elements.max'),
       heapRatio: config.value('loggerhead.request.heap.ratio'),
+      textBytesMax: TEXT_BYTES_MAX,
     }
     for (const handler of handlers) {
       this.#handlers[handler.api.key] = handler

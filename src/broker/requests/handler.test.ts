@@ -14,5 +14,5 @@ test('a handler keeps the frame exactly when its request has records', () => {
 test('the build fails if the table of rights lacks an API', () => {
   const unknown = api(999, 'Unknown', { versions: [0, 0], request: {}, response: {} })
   // @ts-expect-error: without this line, the check of the types reports the next one
-  expect(handler(unknown, { versions: [0, 0], handle: () => null }).api).toBe(unknown)
+  expect(() => handler(unknown, { versions: [0, 0], handle: () => null })).toThrow('lacks Unknown')
 })

@@ -2,9 +2,10 @@
  * Defines how an API is served. All handlers are listed in `handlers/index.ts`, and only there: ApiVersions,
  * the documentation and the tests read that list.
  */
+
 import { isPromise } from '../../base/built-ins.ts'
 import { decodeLeading, encode } from '../../protocol/codec.ts'
-import { ErrorCode } from '../../protocol/errors.ts'
+import { ErrorCode, type KafkaError } from '../../protocol/errors.ts'
 import { encodeResponse } from '../../protocol/header.ts'
 import { RESPONSE_LIMITS, Reader } from '../../protocol/reader.ts'
 import type { AnyApi, AnyField, Api, Decoded, Encodable, Fields } from '../../protocol/schema.ts'
@@ -13,9 +14,13 @@ import type { AnyBody, BrokerContext, PendingResponse, RequestContext } from '..
 import { hasRules } from './access.ts'
 import { authorize } from './authorize.ts'
 import { forward, serveConfirmed } from './forward.ts'
-import { shapeOf } from './refuse-all.ts'
+import { MeteredRequest } from './metered-request.ts'
+import { validateStrings } from './oversized-strings.ts'
+import { refuseAll, shapeOf } from './refuse-all.ts'
+import { ENTRY_BYTES } from './request-resources.ts'
 import { findFailed, topicOf } from './response-shape.ts'
-import { ALWAYS_CHECKED, type ApiWithRight } from './rights.ts'
+import { ALWAYS_CHECKED, type ApiWithRight, rightOf } from './rights.ts'
+import { wireErrorOf } from './wire-error.ts'
 
 /** The handler of one API. */
 export interface Handler {
@@ -45,6 +50,8 @@ export interface Handler {
    * All other fields are copied when they are decoded.
    */
   readonly keepsFrame: boolean
+  /** Whether a request may wait for other clients, as long as its own client chooses. */
+  readonly waits: boolean
   /** Decodes a request, serves it, and encodes the response. Returns null if the client expects none. */
   serve(reader: Reader, context: RequestContext): Buffer[] | null | Promise<Buffer[] | null>
 }
@@ -57,6 +64,17 @@ interface HandlerParts<Request extends Fields, Response extends Fields> {
   refusedBelow?: number
   notes?: string
   overlaps?: boolean
+  /**
+   * How a request is counted towards the broker's memory (`metered-request`). By default, a large request has
+   * its memory until it is answered.
+   *
+   * - `query`: its response is counted too. It may be served twice, so it must be idempotent.
+   * - `poll`: the client chooses how long it waits. It must end early if others wait for its memory.
+   * - `dialog`: it waits for other clients or for a login, so it is not counted, and must keep nothing large.
+   */
+  kind?: 'query' | 'poll' | 'dialog'
+  /** Returns the number of entries that a request has without naming them, such as those of its session. */
+  impliedEntries?(request: Decoded<Request>, context: RequestContext): number
   /** Whether the response has an `EncodedArray`. An interceptor gets it decoded. */
   encodesParts?: boolean
   /** Whether only the controller can serve this API, or a request. Other brokers pass such requests on. */
@@ -74,6 +92,7 @@ export function handler<Request extends Fields, Response extends Fields>(
   api: Api<Request, Response, ApiWithRight>,
   parts: HandlerParts<Request, Response>,
 ): Handler {
+  const keepsFrame = Object.values(api.request.fields).some(hasRecords)
   return {
     api,
     versions: parts.versions,
@@ -81,14 +100,71 @@ export function handler<Request extends Fields, Response extends Fields>(
     refusedBelow: parts.refusedBelow ?? parts.versions[0],
     notes: parts.notes ?? '',
     overlaps: parts.overlaps ?? false,
-    keepsFrame: Object.values(api.request.fields).some(hasRecords),
+    keepsFrame,
+    waits: rightOf(api.name).waits === true,
     serve(reader, context) {
-      if (context.broker.throttle.countsTime) return serveTimed(api, parts, reader, context)
-      const answer = answerTo(api, parts, decodeLeading(reader, api.request, context.version), context)
-      if (isPromise(answer)) return answer.then(response => response && respond(api, response, context))
-      return answer && respond(api, answer, context)
+      const { position } = reader
+      const request = decodeLeading(reader, api.request, context.version)
+      const invalid = validateStrings(request, reader)
+      if (invalid) return refuse(api, request, context, invalid)
+      const entries = reader.elements + (parts.impliedEntries?.(request, context) ?? 0)
+      // Strings and bytes are copied out of the frame, and many of them again into the response.
+      const requestBytes = entries * ENTRY_BYTES + 2 * (keepsFrame ? reader.textBytes : context.bytes)
+      const isSmall = requestBytes <= context.broker.resources.smallBytesMax
+      if (parts.kind === 'dialog' || (isSmall && parts.kind !== 'query'))
+        return serveDecoded(api, parts, request, context)
+      return serveMetered(api, parts, { request, requestBytes, reader, position }, context)
     },
   }
+}
+
+function serveMetered<Request extends Fields, Response extends Fields>(
+  api: Api<Request, Response>,
+  parts: HandlerParts<Request, Response>,
+  received: { request: Decoded<Request> | undefined; requestBytes: number; reader: Reader; position: number },
+  context: RequestContext,
+): Promise<Buffer[] | null> {
+  const { reader, position, requestBytes } = received
+  const { polling, serving } = context.broker.resources
+  const decoded = () =>
+    (received.request ??= decodeLeading(reader.from(position), api.request, context.version))
+  const work = {
+    api: api.name,
+    isQuery: parts.kind === 'query',
+    memory: parts.kind === 'poll' ? polling : serving,
+    requestBytes,
+    forget: () => (received.request = undefined),
+    serve: () => serveDecoded(api, parts, decoded(), context),
+    refuse: (error: KafkaError) => refuse(api, decoded(), context, error),
+  }
+  return new MeteredRequest(work, context).serve()
+}
+
+function serveDecoded<Request extends Fields, Response extends Fields>(
+  api: Api<Request, Response>,
+  parts: HandlerParts<Request, Response>,
+  request: Decoded<Request>,
+  context: RequestContext,
+): Buffer[] | null | Promise<Buffer[] | null> {
+  if (context.broker.throttle.countsTime) return serveTimed(api, parts, request, context)
+  const answer = answerTo(api, parts, request, context)
+  if (isPromise(answer)) return answer.then(response => response && respond(api, response, context))
+  return answer && respond(api, answer, context)
+}
+
+/**
+ * Answers a whole request with an error. Throws, and so closes the connection, if the client would miss it.
+ */
+function refuse(api: AnyApi, request: AnyBody, context: RequestContext, error: KafkaError): Buffer[] {
+  const writer = new Writer(true)
+  const response = respond(
+    api,
+    refuseAll(api, request, context, wireErrorOf(error, context.broker)),
+    context,
+    writer,
+  )
+  if (writer.firstErrorCode !== ErrorCode.NONE && request.acks !== 0) return response
+  throw new Error(`${error.message} ${api.name} is not served`)
 }
 
 /** Returns whether the field, or any field inside it, is of type `records`. */
@@ -156,12 +232,12 @@ function serveAllowed<Request extends Fields, Response extends Fields>(
 function serveTimed<Request extends Fields, Response extends Fields>(
   api: Api<Request, Response>,
   parts: HandlerParts<Request, Response>,
-  reader: Reader,
+  request: Decoded<Request>,
   context: RequestContext,
 ): Buffer[] | null | Promise<Buffer[] | null> {
-  const { version, broker } = context
+  const { broker } = context
   const begun = broker.clock.mono()
-  const answer = answerTo(api, parts, decodeLeading(reader, api.request, version), context)
+  const answer = answerTo(api, parts, request, context)
   const busyMs = broker.clock.mono() - begun
   const finish = (response: Encodable<Response> | null) => {
     const throttleTimeMs = broker.throttle.worked(context, busyMs)
@@ -185,8 +261,8 @@ function respond<Request extends Fields, Response extends Fields>(
   api: Api<Request, Response>,
   response: Encodable<Response>,
   context: RequestContext,
+  writer = new Writer(true),
 ): Buffer[] {
-  const writer = new Writer(true)
   const parts = encodeResponse(api, context.version, context.correlationId, response, writer)
   const code = writer.firstErrorCode
   // Every member of a group gets MEMBER_ID_REQUIRED once, as the first step of joining.

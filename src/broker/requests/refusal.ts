@@ -113,11 +113,12 @@ export function putIn(shape: ResponseShape, response: AnyBody, refused: AnyBody)
     const level = shape.levels[index]
     if (level === undefined) return to
     const entries = [...((to[level.list] ?? []) as readonly AnyBody[])]
+    const keys = index + 1 < shape.levels.length ? level.names?.keys : undefined
+    const keyOf = (entry: AnyBody) => JSON.stringify(keys!.map(key => entry[key.response]))
+    const served = new Map(keys && entries.map((entry, at) => [keyOf(entry), at]))
     for (const entry of (from[level.list] ?? []) as readonly AnyBody[]) {
-      const at = entries.findIndex(other =>
-        level.names?.keys.every(key => other[key.response] === entry[key.response]),
-      )
-      if (at < 0 || index + 1 === shape.levels.length) entries.push(entry)
+      const at = keys && served.get(keyOf(entry))
+      if (at === undefined) entries.push(entry)
       else entries[at] = join(entries[at]!, entry, index + 1)
     }
     return { ...to, [level.list]: entries }

@@ -1,6 +1,7 @@
 /**
  * @module-tag system
  */
+
 import { expect, test } from 'vitest'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
 import { TurnBudget } from '../../base/clock.ts'
@@ -9,6 +10,7 @@ import { decode } from '../../protocol/codec.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { Metadata, MetadataResponseTopic } from '../../protocol/messages/metadata.ts'
 import { buildBatch } from '../../protocol/record.ts'
+import { RequestBudget } from '../../protocol/request-budget.ts'
 import { ZERO_UUID } from '../../protocol/schema.ts'
 import { newUuid } from '../../protocol/uuid.ts'
 import { TopicEncoder } from './topic-encoder.ts'
@@ -27,7 +29,7 @@ async function describe(cluster: SimulatedCluster, nodeId: number, encoder: Topi
 
 function newEncoder(cluster: SimulatedCluster, nodeId: number): TopicEncoder {
   const context = contextOf(cluster, nodeId)
-  return new TopicEncoder(context.cluster, () => false, context.turnBudget)
+  return new TopicEncoder(context.cluster, () => false)
 }
 
 /** The topic is on the brokers 1, 2 and 3, and broker 1 leads. */
@@ -121,8 +123,10 @@ test('a turn encodes few partitions, and a response begins again if a leader is 
           'turn',
         ),
     })
-    const encoder = new TopicEncoder(node, () => false, new TurnBudget(slow))
-    const encoding = encoder.encode(new Array(2_000).fill(node.metadata.findTopic('t')), FORMAT)
+    const encoder = new TopicEncoder(node, () => false)
+    const turns = new TurnBudget(slow)
+    const budget = new RequestBudget({ pause: () => turns.pause(), requireRoom() {} })
+    const encoding = encoder.encode(new Array(2_000).fill(node.metadata.findTopic('t')), FORMAT, budget)
     cluster.hosts.get(2)!.kill()
     const bytes = Buffer.concat((await encoding).parts)
     const first = decode(MetadataResponseTopic, 12, bytes.subarray(0, bytes.length / 2_000))

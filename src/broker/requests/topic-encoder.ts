@@ -1,18 +1,19 @@
 /**
  * Encodes the topics of Metadata responses. For all topics of a large cluster, that is 8 MB.
  *
- * - The work is done in slices, and all requests share the time of a turn.
+ * - The work is done in slices, within the budget of the request.
  * - The bytes of a topic are kept and shared by the responses, until its stamp changes (`find-leadership`).
  *   Nobody has to report a change, so nobody can forget to.
  * - Nothing that is kept depends on the client. The caller checks which topics the client may see.
  */
-import type { TurnBudget } from '../../base/clock.ts'
+
 import type { Cluster } from '../../cluster/cluster.ts'
 import { leadershipStamps, livenessStamp } from '../../cluster/leadership/find-leadership.ts'
 import { nodesOf, type TopicImage } from '../../cluster/metadata/metadata.ts'
 import { encode, encoderOf } from '../../protocol/codec.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { MetadataResponseTopic, type MetadataTopic } from '../../protocol/messages/metadata.ts'
+import { RequestBudget } from '../../protocol/request-budget.ts'
 import type { EncodedArray } from '../../protocol/schema.ts'
 import { Writer } from '../../protocol/writer.ts'
 import { leadershipOf } from '../partition-leadership.ts'
@@ -45,26 +46,28 @@ const ATTEMPTS_MAX = 3
 export class TopicEncoder {
   readonly #cluster: Cluster
   readonly #isInternal: (name: string) => boolean
-  readonly #budget: TurnBudget
   /** A change of a topic replaces its image, and so discards what was kept. */
   readonly #kept = new WeakMap<TopicImage, readonly Kept[]>()
   /** Number of partitions that were encoded since the start. */
   encodedPartitions = 0
 
-  constructor(cluster: Cluster, isInternal: (name: string) => boolean, budget: TurnBudget) {
+  constructor(cluster: Cluster, isInternal: (name: string) => boolean) {
     this.#cluster = cluster
     this.#isInternal = isInternal
-    this.#budget = budget
   }
 
-  async encode(topics: readonly WantedTopic[], format: TopicFormat): Promise<EncodedArray> {
+  async encode(
+    topics: readonly WantedTopic[],
+    format: TopicFormat,
+    budget = new RequestBudget(),
+  ): Promise<EncodedArray> {
     let parts: Buffer[] = []
     let liveness: string | undefined
     let attempts = 1
     for (let at = 0; at < topics.length; ) {
       const writer = new Writer()
-      const slice = this.#writeSlice(writer, topics, at, format)
-      parts.push(...writer.finish())
+      const slice = this.#writeSlice(writer, topics, at, format, budget)
+      parts.push(...budget.charge(writer.finish()))
       at = slice.end
       if (!slice.pause) break
       liveness ??= livenessStamp(this.#cluster)
@@ -77,13 +80,19 @@ export class TopicEncoder {
   }
 
   /** Writes topics until none is left, or the time of this turn is used up. */
-  #writeSlice(writer: Writer, topics: readonly WantedTopic[], from: number, format: TopicFormat) {
+  #writeSlice(
+    writer: Writer,
+    topics: readonly WantedTopic[],
+    from: number,
+    format: TopicFormat,
+    budget: RequestBudget,
+  ) {
     const write = encoderOf(MetadataResponseTopic, format.version)
     let stampOf: ReturnType<typeof leadershipStamps> | undefined
     let work = 0
     for (let at = from; at < topics.length; at++) {
       if (work >= STEP) {
-        const pause = this.#budget.pause()
+        const pause = budget.pause()
         if (pause) return { end: at, pause }
         work = 0
       }

@@ -331,7 +331,7 @@ export const loggerheadSettings = {
     min: 1_048_576,
     doc:
       'Maximum memory for responses. Above it, fetch responses are small, ' +
-      'and clients that do not read their responses get no more.',
+      'and clients that do not read their responses get no more. It also limits the response to one query.',
   }),
   'loggerhead.response.stalled.ms': int(30_000, {
     min: 1,

@@ -66,15 +66,19 @@ export class Acquisition {
   }
 
   async run(): Promise<void> {
-    const { clock, turnBudget } = this.#context.broker
+    const { clock, turnBudget, resources } = this.#context.broker
     const { partitions } = this.#session
     const { maxWaitMs, minBytes, maxRecords } = this.#request
-    const deadline = this.#arrivedAt + (minBytes > 0 && maxRecords > 0 ? maxWaitMs : 0)
+    const waitMsMax = minBytes > 0 && maxRecords > 0 ? maxWaitMs : 0
     try {
       for (;;) {
         requireGroupRight(this.#session.groupId, this.#context)
         await this.#visitAll()
-        const remainingMs = deadline - clock.mono()
+        const remainingMs = resources.pollWaitMs(
+          !!this.#context.budget,
+          clock.mono() - this.#arrivedAt,
+          waitMsMax,
+        )
         if (this.results.size > this.#lastingErrors || this.#isFull || this.#session.isOver) break
         // The offsets that were read had no records, or a queue has got some meanwhile.
         const hasMore = maxRecords > 0 && partitions.values().some(({ queue }) => queue?.hasRecords)

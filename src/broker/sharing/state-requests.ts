@@ -1,10 +1,12 @@
 /** Serves the five APIs of the share coordinator. Their messages differ only in the fields of a partition. */
+
 import { nextTurn } from '../../base/clock.ts'
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { requireStorable } from '../../coordinator/groups/heartbeat/record-format.ts'
 import type { InputOf, ShareMethod } from '../../coordinator/share-coordinator.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import type { RequestContext } from '../context.ts'
+import { mergeRepeatedPartitions } from '../requests/repeated-partitions.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
 interface StateRequest<M extends ShareMethod> {
@@ -38,7 +40,7 @@ export async function serveStates<M extends ShareMethod, Blank extends object>(
     }
   }
   const results = []
-  for (const { topicId, partitions } of topics) {
+  for (const { topicId, partitions } of mergeRepeatedPartitions(topics)) {
     const served = []
     for (const input of partitions) {
       served.push(serve(topicId, input))

@@ -131,18 +131,26 @@ export class Participants {
    * Ends a transaction in partitions that this broker leads. Resolves with their error codes, in the same
    * order.
    */
-  endHere(end: TransactionEnd, { name, partitionIndexes, leaderEpochs }: MarkedTopic): Promise<number[]> {
-    const { partitions } = this.#options.cluster
-    const endIn = async (index: number, i: number) => {
-      try {
-        await this.#endIn(partitions.require(name, index), end, leaderEpochs[i])
-        return ErrorCode.NONE
-      } catch (error) {
-        if (error instanceof KafkaError) return errorCodeOf(error)
-        throw error
-      }
+  #endHere(end: TransactionEnd, { name, partitionIndexes, leaderEpochs }: MarkedTopic): Promise<number[]> {
+    return Promise.all(
+      partitionIndexes.map((index, at) => this.endInPartition(end, name, index, leaderEpochs[at])),
+    )
+  }
+
+  /** Ends a transaction in a partition that this broker leads. Returns the error code. */
+  async endInPartition(
+    end: TransactionEnd,
+    topic: string,
+    index: number,
+    leaderEpoch: number | undefined,
+  ): Promise<number> {
+    try {
+      await this.#endIn(this.#options.cluster.partitions.require(topic, index), end, leaderEpoch)
+      return ErrorCode.NONE
+    } catch (error) {
+      if (error instanceof KafkaError) return errorCodeOf(error)
+      throw error
     }
-    return Promise.all(partitionIndexes.map(endIn))
   }
 
   /**
@@ -235,7 +243,7 @@ export class Participants {
   ): Promise<ReadonlyMap<string, readonly number[]>> {
     const { cluster } = this.#options
     if (leaderId === cluster.nodeId) {
-      const results = topics.map(async topic => [topic.name, await this.endHere(end, topic)] as const)
+      const results = topics.map(async topic => [topic.name, await this.#endHere(end, topic)] as const)
       return new Map(await this.#inTime(Promise.all(results)))
     }
     const marker = {

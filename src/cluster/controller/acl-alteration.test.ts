@@ -82,7 +82,7 @@ test('refuses a request whose rules can never fit, without looking at them one b
   expect(() => createAcls(aclsWith(), Array(ACLS_MAX + 1).fill(rule()))).toThrow(text)
 })
 
-test('removes the rules that filters select, and names each of them once', () => {
+test('removes the rules that filters select, and names them for each filter, as Kafka does', () => {
   const read = rule()
   const write = rule({ operation: Operation.WRITE })
   const prefix = rule({ resourceName: 'ord', patternType: PatternType.PREFIXED })
@@ -99,8 +99,8 @@ test('removes the rules that filters select, and names each of them once', () =>
   )
   expect(result.map(({ acls }) => acls)).toEqual([
     [write],
-    [read, prefix, all],
-    [rule({ resourceName: 'x' })],
+    [read, write, prefix, all],
+    [read, write, prefix, all, rule({ resourceName: 'x' })],
     [],
   ])
   expect(result[3]?.error?.message).toBe('Unknown entryFilter.')

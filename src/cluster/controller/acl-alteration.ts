@@ -30,6 +30,8 @@ const ALL_BYTES_MAX = 2_000_000
 const FILTERS_MAX = 1_000
 /** Maximum number of times that one request may compare a filter with a rule. */
 const COMPARISONS_MAX = 1_000_000
+/** Each filter returns all rules that it matches, until the response has this many repetitions. */
+const REPEATS_MAX = 1_000
 
 /**
  * Returns the metadata changes, and the error for each rule, if there is one. Throws if the request alone has
@@ -68,7 +70,7 @@ export function createAcls(
 
 export interface DeletedAcls {
   readonly error?: KafkaError
-  /** The rules that the filter has selected, without those that an earlier filter selected. */
+  /** The rules that the filter has selected. */
   readonly acls: readonly Acl[]
 }
 
@@ -90,6 +92,7 @@ export function deleteAcls(
   const left = new Set(all)
   const changes: AclChange[] = []
   let comparisons = 0
+  let repeats = 0
   const result = filters.map(filter => {
     const error = findFilterProblem(filter)
     if (error) return { error, acls: [] }
@@ -97,10 +100,11 @@ export function deleteAcls(
     comparisons += candidates.length
     if (comparisons > COMPARISONS_MAX)
       throw new KafkaError('INVALID_REQUEST', 'the filters select too many rules: send fewer in one request')
-    const selected = candidates.filter(acl => left.has(acl) && matchesAcl(filter, acl))
+    const selected = candidates.filter(
+      acl => matchesAcl(filter, acl) && (left.has(acl) || repeats++ < REPEATS_MAX),
+    )
     for (const acl of selected) {
-      left.delete(acl)
-      changes.push({ type: 'acl', acl, isRemoved: true })
+      if (left.delete(acl)) changes.push({ type: 'acl', acl, isRemoved: true })
     }
     return { acls: selected }
   })

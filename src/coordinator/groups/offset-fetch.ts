@@ -1,10 +1,12 @@
 /** Reads the committed offsets of a group for OffsetFetch. */
+
 import { ErrorCode } from '../../protocol/errors.ts'
 import type {
   OffsetFetchGroup,
   OffsetFetchGroupResult,
   OffsetFetchTopicResult,
 } from '../../protocol/messages/offset-fetch.ts'
+import { RequestBudget } from '../../protocol/request-budget.ts'
 import { ZERO_UUID } from '../../protocol/schema.ts'
 import type { GroupStore } from './group-store.ts'
 import { isOfTopic } from './offset-commit.ts'
@@ -21,7 +23,11 @@ import type { TopicDirectory } from './topic-directory.ts'
  */
 export async function fetchOffsets(
   request: OffsetFetchGroup,
-  { byId, needsStable }: { byId: boolean; needsStable: boolean },
+  {
+    byId,
+    needsStable,
+    budget = new RequestBudget(),
+  }: { byId: boolean; needsStable: boolean; budget?: RequestBudget },
   store: GroupStore,
   topics: TopicDirectory,
   maySee: (topic: string, isNamed: boolean) => boolean = () => true,
@@ -33,27 +39,27 @@ export async function fetchOffsets(
     const unstableBefore = new Set(needsStable ? store.unstableOffsets(groupId).map(nameOf) : [])
     const wasUnstable = (topic: string, partitionIndex: number) =>
       unstableBefore.has(nameOf({ topic, partitionIndex }))
-    return { groupId, topics: await fetchAll(groupId, byId, store, topics, maySee, wasUnstable) }
+    return { groupId, topics: await fetchAll(groupId, byId, store, topics, maySee, wasUnstable, budget) }
   }
   const isUnstable = (topic: string, partitionIndex: number) =>
     needsStable && store.isUnstable(groupId, topic, partitionIndex)
-  const found = request.topics.map(async ({ name, topicId, partitionIndexes }) => {
+  const found = budget.answerEach(request.topics, async ({ name, topicId, partitionIndexes }) => {
     const wanted = byId ? topics.findTopicName(topicId) : name
     const wantedId = byId ? topicId : topics.findTopic(name)?.topicId
     if (wanted !== undefined && !maySee(wanted, true)) {
       const { TOPIC_AUTHORIZATION_FAILED } = ErrorCode
       return { name, topicId, partitions: refusedOffsets({ partitionIndexes }, TOPIC_AUTHORIZATION_FAILED) }
     }
-    const partitions = partitionIndexes.map(async partitionIndex => {
+    const partitions = budget.answerEach(partitionIndexes, async partitionIndex => {
       if (wanted === undefined) return answer(partitionIndex, undefined, ErrorCode.UNKNOWN_TOPIC_ID)
       if (isUnstable(wanted, partitionIndex)) return unstable(partitionIndex)
       const committed = await store.find(groupId, wanted, partitionIndex)
       const isStale = committed && wantedId !== undefined && !isOfTopic(committed, wantedId)
       return answer(partitionIndex, isStale ? undefined : committed)
     })
-    return { name, topicId, partitions: await Promise.all(partitions) }
+    return { name, topicId, partitions: await partitions }
   })
-  return { groupId, topics: await Promise.all(found) }
+  return { groupId, topics: await found }
 }
 
 async function fetchAll(
@@ -63,9 +69,11 @@ async function fetchAll(
   topics: TopicDirectory,
   maySee: (topic: string, isNamed: boolean) => boolean,
   isUnstable: (topic: string, partitionIndex: number) => boolean,
+  budget: RequestBudget,
 ): Promise<OffsetFetchTopicResult[]> {
   const results = new Map<string, OffsetFetchTopicResult & { partitions: ReturnType<typeof answer>[] }>()
   for await (const { topic, partitionIndex, committed } of store.offsets(groupId)) {
+    await budget.pause()
     if (!maySee(topic, false)) continue
     const presentId = topics.findTopic(topic)?.topicId
     // If clients use topic ids, the response cannot contain a deleted topic, because its id is unknown.
@@ -76,7 +84,9 @@ async function fetchAll(
       results.set(topic, result)
     }
     result.partitions.push(
-      isUnstable(topic, partitionIndex) ? unstable(partitionIndex) : answer(partitionIndex, committed),
+      budget.charge(
+        isUnstable(topic, partitionIndex) ? unstable(partitionIndex) : answer(partitionIndex, committed),
+      ),
     )
   }
   return [...results.values()]

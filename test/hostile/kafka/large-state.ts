@@ -55,7 +55,7 @@ export async function createLargeState(client: RawClient, size: number): Promise
   await send(
     'OffsetCommit',
     { 'topics.partitions': size },
-    { 'topics.partitions.committedMetadata': 'm'.repeat(500) },
+    { groupId: 'classic-0', 'topics.partitions.committedMetadata': 'm'.repeat(500) },
   )
   await times(size, index => send('OffsetCommit', {}, { groupId: `classic-${index + 1}` }))
   const { memberId } = await send('JoinGroup', {}, { 'protocols.metadata': Buffer.alloc(500 * size) })

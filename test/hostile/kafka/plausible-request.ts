@@ -34,6 +34,7 @@ const VALUES: readonly (readonly [RegExp, (index: number, api: string) => unknow
   [/Acls.*\.resourceName$/, index => `other-${index}`],
   [/^CreateAcls.*(operation|permissionType|PatternType)$/, () => 3],
   [/Acls.*(TypeFilter|operation|permissionType)$/, () => 1],
+  [/^(Txn)?Offset(Commit|Delete)\.groupId$/, () => 'classic-1'],
   [/\.principal$/, index => `User:user-${index}`],
   [/\.principalType$/, () => 'User'],
   [/\.host$/, () => '*'],

@@ -67,18 +67,20 @@ function suiteOf(name: string, user: string | undefined, wanted: RegExp): Hostil
           user ? 2 : form.name.startsWith('SaslAuthenticate') ? 1 : 0,
         )
         let copies = 0
+        let barrier: Barrier
         return {
           name: form.name,
           async prepare() {
             if (built?.form !== form) built = { form, frames: form.build() }
             copies = 0
+            barrier = new Barrier(broker.pid)
             await allowEverything(client)
           },
           // The first copy sends all sizes, and each further one the next size.
           send(signal) {
             const { frames } = built!
             const own = copies++ === 0 ? frames : [frames[copies % frames.length]!]
-            return Promise.all(own.map(frame => sendInTurn(port, [...login, frame], signal)))
+            return Promise.all(own.map(frame => sendInTurn(port, [...login, frame], barrier, signal)))
           },
         }
       }
@@ -113,19 +115,43 @@ function loginOf(user: string): Buffer[] {
 }
 
 /** Sends each frame after the response to the one before. Resolves when the last response begins. */
-function sendInTurn(port: number, frames: Buffer[], signal: AbortSignal): Promise<void> {
+function sendInTurn(port: number, frames: Buffer[], barrier: Barrier, signal: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
     const socket = connect({ host: '127.0.0.1', port, noDelay: true })
     // A reset leaves no port in TIME_WAIT, of which a long run would need too many.
     signal.addEventListener('abort', () => socket.destroyed || socket.resetAndDestroy())
     socket.on('error', () => {})
     socket.on('close', () => (frames.length > 0 ? reject(new Error('the login has failed')) : resolve()))
-    socket.write(frames.shift()!)
-    socket.on('data', () => {
+    const whenAllAreReady = barrier.join()
+    const sendNext = () => {
       const frame = frames.shift()
-      if (frame) return void socket.write(frame)
-      socket.pause()
-      resolve()
-    })
+      if (frames.length > 0) socket.write(frame!)
+      else if (frame) whenAllAreReady(() => socket.write(frame))
+      else resolve(void socket.pause())
+    }
+    socket.on('connect', sendNext).on('data', sendNext)
   })
+}
+
+/**
+ * Stops the broker while all clients write, so that it finds their requests in one turn of its event loop.
+ */
+class Barrier {
+  readonly #pid: number
+  readonly #writes: (() => void)[] = []
+  #clients = 0
+
+  constructor(pid: number) {
+    this.#pid = pid
+  }
+
+  join(): (write: () => void) => void {
+    this.#clients++
+    return write => {
+      if (this.#writes.push(write) < this.#clients) return
+      process.kill(this.#pid, 'SIGSTOP')
+      for (const ready of this.#writes) ready()
+      process.kill(this.#pid, 'SIGCONT')
+    }
+  }
 }

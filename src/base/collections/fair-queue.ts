@@ -1,0 +1,40 @@
+/**
+ * A queue that takes turns among its flows (round robin). However many items one flow has, the first item of
+ * another waits for only one of them.
+ *
+ * Invariant: the items of a flow leave in the order of their arrival.
+ */
+export class FairQueue<T> {
+  /** The flows that have items. The first one is next. */
+  readonly #flows = new Map<string, Set<T>>()
+  length = 0
+
+  push(flow: string, item: T): void {
+    this.#flows.set(flow, (this.#flows.get(flow) ?? new Set<T>()).add(item))
+    this.length++
+  }
+
+  peek(): T | undefined {
+    const [items] = this.#flows.values()
+    return items?.values().next().value
+  }
+
+  shift(): T | undefined {
+    for (const [flow, items] of this.#flows) {
+      const [item] = items
+      this.delete(flow, item!)
+      if (this.#flows.delete(flow)) this.#flows.set(flow, items)
+      return item
+    }
+    return undefined
+  }
+
+  /** Removes an item, and returns whether it was still waiting. */
+  delete(flow: string, item: T): boolean {
+    const items = this.#flows.get(flow)
+    if (!items?.delete(item)) return false
+    if (items.size === 0) this.#flows.delete(flow)
+    this.length--
+    return true
+  }
+}

@@ -1,0 +1,62 @@
+/**
+ * The time and the heap that all requests of Kafka's protocol share, and what a request is estimated to need.
+ */
+import type { Clock } from '../../base/clock.ts'
+import { RequestScheduler } from './request-scheduler.ts'
+import { WorkingMemory } from './working-memory.ts'
+
+/** The heap for one entry of a request, such as a partition, with its promises and its result. */
+export const ENTRY_BYTES = 512
+
+const SMALL_BYTES_MIN = 16 << 10
+const SMALL_BYTES_MAX = 256 << 10
+/** The heap that small requests take if every connection has one. */
+const ALL_SMALL_BYTES = 32 << 20
+/** A smaller `loggerhead.response.memory.bytes` limits only fetches, which can return less. */
+const RESPONSE_BYTES_MIN = 16 << 20
+/** Time for which a large fetch may keep memory that others wait for. It is the default wait of clients. */
+const POLL_MS = 500
+
+/** The part of `ResponseMemory` that holds large requests back. */
+interface UnreadResponses {
+  readonly bytesMax: number
+  readonly isOverdrawn: boolean
+  onRoom: () => void
+}
+
+export class RequestResources {
+  readonly scheduler: RequestScheduler
+  /** The memory of requests that finish as soon as the broker can. */
+  readonly serving: WorkingMemory
+  /** The memory of fetches. It is separate, because their clients choose how long they wait. */
+  readonly polling: WorkingMemory
+  /** The largest memory for the response to one query. */
+  readonly responseBytesMax: number
+  #smallBytesMax = SMALL_BYTES_MAX
+
+  constructor(clock: Clock, responses: UnreadResponses) {
+    this.scheduler = new RequestScheduler(clock)
+    this.responseBytesMax = Math.max(responses.bytesMax, RESPONSE_BYTES_MIN)
+    const isAllowed = (bytes: number) => bytes <= SMALL_BYTES_MAX || !responses.isOverdrawn
+    this.serving = new WorkingMemory(1.5 * this.responseBytesMax, isAllowed)
+    this.polling = new WorkingMemory(1.5 * this.responseBytesMax)
+    responses.onRoom = () => this.serving.admitWaiting()
+  }
+
+  /** The heap up to which a request is not counted, and never waits for memory. */
+  get smallBytesMax(): number {
+    return this.#smallBytesMax
+  }
+
+  /** Returns how long a fetch may wait now, if it has waited `waitedMs` of its `waitMsMax`. */
+  pollWaitMs(isLarge: boolean, waitedMs: number, waitMsMax: number): number {
+    const remainingMs = waitMsMax - waitedMs
+    if (!isLarge) return remainingMs
+    return Math.min(remainingMs, this.polling.waitingCount > 0 ? POLL_MS - waitedMs : POLL_MS)
+  }
+
+  setConnectionCount(count: number): void {
+    const shareBytes = Math.floor(ALL_SMALL_BYTES / count)
+    this.#smallBytesMax = Math.max(SMALL_BYTES_MIN, Math.min(shareBytes, SMALL_BYTES_MAX))
+  }
+}

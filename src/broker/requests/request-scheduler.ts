@@ -1,0 +1,77 @@
+/**
+ * Keeps a turn of the event loop short, however many requests arrive together. A request starts at once while
+ * the turn has time left. Otherwise it waits in its flow, and the flows take turns. So a flood of expensive
+ * requests delays the other flows by one request, and not by the whole flood.
+ *
+ * Hot path: a turn is observed only every few milliseconds, so most requests allocate nothing here.
+ */
+import type { Clock } from '../../base/clock.ts'
+import { FairQueue } from '../../base/collections/fair-queue.ts'
+
+/** Time of a turn for new requests, and again for those that have waited. */
+const SHARE_MS = 8
+const TASKS_MAX = 256
+
+/** Returns the flow of a request. A client's floods of one API do not delay its own heartbeats. */
+export function flowOf(api: string, client: { readonly user: string; readonly clientHost: string }): string {
+  return `${api} ${client.clientHost} ${client.user}`
+}
+
+export class RequestScheduler {
+  readonly #clock: Clock
+  readonly #waiting = new FairQueue<() => void>()
+  #beganMs: number
+  /** Whether the event loop is known to be in the same turn as at `#beganMs`. */
+  #isSameTurn = false
+  #isScheduled = false
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+    this.#beganMs = clock.mono()
+  }
+
+  /** Returns whether more work may begin in this turn. */
+  hasTime(nowMs: number): boolean {
+    if (nowMs - this.#beganMs < SHARE_MS) return true
+    if (this.#isSameTurn) return false
+    this.#beginShare(nowMs)
+    this.#clock.soon(this.#endShare)
+    return true
+  }
+
+  /** Resolves in a later turn, when the flow is next. */
+  nextTurn(flow: string): Promise<void> {
+    return new Promise(resolve => {
+      this.#waiting.push(flow, resolve)
+      if (!this.#isScheduled) this.#schedule()
+    })
+  }
+
+  #beginShare(nowMs: number): void {
+    this.#beganMs = nowMs
+    this.#isSameTurn = true
+  }
+
+  readonly #endShare = () => {
+    this.#isSameTurn = false
+  }
+
+  /** Each waiter continues in a task of its own, so that the clock includes the promises of those before. */
+  #schedule(): void {
+    const clock = this.#clock
+    this.#isScheduled = this.#waiting.length > 0
+    if (!this.#isScheduled) return
+    const resume = () => {
+      if (clock.mono() - this.#beganMs < SHARE_MS) this.#waiting.shift()!()
+    }
+    clock.soon(() => {
+      this.#beginShare(clock.mono())
+      this.#waiting.shift()!()
+    })
+    for (let count = Math.min(this.#waiting.length, TASKS_MAX); count > 1; count--) clock.soon(resume)
+    clock.soon(() => {
+      this.#endShare()
+      this.#schedule()
+    })
+  }
+}
