@@ -3,7 +3,8 @@
  * `next-server` and `alice`. Nobody has issued `stranger`.
  *
  * The password of all key stores and encrypted keys is `secret`. They were made with `openssl ca`,
- * `openssl pkcs12 -export` and `keytool -importcert`.
+ * `openssl pkcs12 -export` and `keytool -importcert`. Java's `KeyStore` has written
+ * `server-key-password.p12`, whose key has the password `server-key`.
  *
  * `keytool` has made the JKS files:
  *

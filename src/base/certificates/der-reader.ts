@@ -1,7 +1,8 @@
 /**
- * Reads DER, the binary form of certificates and key stores (ITU-T X.690). Throws a `DerError` if the bytes
- * are not DER.
+ * Reads ASN.1, the binary form of certificates and key stores (ITU-T X.690), with asn1js. Like OpenSSL and
+ * Java, it accepts BER as well as DER. Throws a `DerError` for anything else.
  */
+import type * as Asn1 from 'asn1js'
 
 export class DerError extends Error {
   override name = 'DerError'
@@ -13,6 +14,8 @@ export interface DerValue {
   readonly content: Buffer
   /** The value with its tag and its length. */
   readonly encoded: Buffer
+  /** Undefined for a primitive value. */
+  readonly parts: readonly DerValue[] | undefined
 }
 
 export const DerTag = {
@@ -30,26 +33,47 @@ export const DerTag = {
   CONTEXT_0: 0xa0,
 } as const
 
+/** Number of nested values that input from a client may have. A certificate has about a hundred. */
+const VALUES_MAX = 10_000
+const END_OF_CONTENTS_BYTES = 2
+
+let library: typeof Asn1 | undefined
+
+/** Loads the parser, which takes 40 ms. A test runner's own `require` could not load its ES modules. */
+export function loadAsn1(): typeof Asn1 {
+  library ??= process.getBuiltinModule('node:module').createRequire(import.meta.url)('asn1js') as typeof Asn1
+  return library
+}
+
 /** Returns the first value in the bytes. */
-export function readDer(bytes: Buffer): DerValue {
-  const [tag = 0, first = 0] = bytes
-  const lengthBytes = first < 0x80 ? 0 : first & 0x7f
-  const start = 2 + lengthBytes
-  if (bytes.length < start || first === 0x80 || lengthBytes > 4) throw new DerError('the bytes are not DER')
-  const end = start + (lengthBytes === 0 ? first : bytes.readUIntBE(2, lengthBytes))
-  if (end > bytes.length) throw new DerError('the bytes end too early')
-  return { tag, content: bytes.subarray(start, end), encoded: bytes.subarray(0, end) }
+export function readDer(bytes: Buffer, valuesMax = VALUES_MAX): DerValue {
+  try {
+    const { offset, result } = loadAsn1().fromBER(bytes, { maxNodes: valuesMax, parseEmbedded: false })
+    if (offset < 0) throw new Error(result.error)
+    return toValue(result)
+  } catch (cause) {
+    throw new DerError(`the bytes cannot be read as ASN.1: ${(cause as Error).message}`, { cause })
+  }
+}
+
+function toValue({ idBlock, lenBlock, valueBlock, valueBeforeDecodeView: view }: Asn1.BaseBlock): DerValue {
+  const encoded = Buffer.from(view.buffer, view.byteOffset, view.length)
+  const end = encoded.length - (lenBlock.isIndefiniteForm ? END_OF_CONTENTS_BYTES : 0)
+  const content = encoded.subarray(idBlock.blockLength + lenBlock.blockLength, end)
+  const { value } = valueBlock as { value?: unknown }
+  const parts = idBlock.isConstructed && Array.isArray(value) ? value.map(toValue) : undefined
+  return { tag: encoded[0]!, content, encoded, parts }
 }
 
 /** Returns the values that a sequence or a set consists of. */
-export function partsOf({ content }: DerValue): DerValue[] {
-  const parts: DerValue[] = []
-  for (let at = 0; at < content.length; ) {
-    const part = readDer(content.subarray(at))
-    parts.push(part)
-    at += part.encoded.length
-  }
-  return parts
+export function partsOf({ parts }: DerValue): DerValue[] {
+  if (!parts) throw new DerError('a primitive value is in the place of a constructed one')
+  return [...parts]
+}
+
+/** Returns the bytes of an octet string. In BER, it may come in pieces. */
+export function octetsOf({ parts, content }: DerValue): Buffer {
+  return parts ? Buffer.concat(parts.map(octetsOf)) : content
 }
 
 /** Returns an object identifier in its usual form, such as `2.5.4.3`. */

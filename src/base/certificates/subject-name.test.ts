@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { DerError } from './der-reader.ts'
 import { subjectNameOf } from './subject-name.ts'
 
 /** Returns a certificate of version 1 with nothing but a subject. Its parts are hexadecimal. */
@@ -27,11 +28,16 @@ test.each<[string, Buffer, string]>([
   ['spaces at both ends', certificateOf([CN + utf8(' Jörg  ')]), 'CN=\\ Jörg\\ \\ '],
   ['a part without a short name', certificateOf([`${SERIAL_NUMBER}13023737`]), '2.5.4.5=#13023737'],
   ['text with two bytes for each letter', certificateOf([`${CN}1e0400610062`]), 'CN=ab'],
+  ['a length that is longer than necessary', certificateOf([`${SERIAL_NUMBER}13810137`]), '2.5.4.5=#130137'],
+  ['an indefinite length', certificateOf([`${SERIAL_NUMBER}30800201010000`]), '2.5.4.5=#3003020101'],
+  ['text in pieces', certificateOf([`${CN}2c060c01610c0162`]), 'CN=#2c060c01610c0162'],
+  ['a type that is not read as text', certificateOf([`${CN}1c0400000061`]), 'CN=#1c0400000061'],
+  ['a general string', certificateOf([`${CN}1b0161`]), 'CN=a'],
 ])('writes %s', (_, certificate, name) => {
   expect(subjectNameOf(certificate)).toBe(name)
 })
 
 test('refuses bytes that are no certificate', () => {
-  expect(() => subjectNameOf(Buffer.from('308201', 'hex'))).toThrow('not DER')
-  expect(() => subjectNameOf(Buffer.from('300530', 'hex'))).toThrow('end too early')
+  expect(() => subjectNameOf(Buffer.from('308201', 'hex'))).toThrow(DerError)
+  expect(() => subjectNameOf(Buffer.from('300530', 'hex'))).toThrow(DerError)
 })

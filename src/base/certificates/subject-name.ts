@@ -6,6 +6,7 @@
  * bytes: `1.2.840.113549.1.9.1=#1611…`.
  */
 import { DerTag, type DerValue, objectIdOf, partsOf, readDer } from './der-reader.ts'
+import { tagged } from './der-writer.ts'
 
 const keywords: Readonly<Record<string, string>> = {
   '2.5.4.3': 'CN',
@@ -25,10 +26,11 @@ const encodings: Readonly<Record<number, (bytes: Buffer) => string>> = {
   19: bytes => bytes.toString('latin1'),
   20: bytes => bytes.toString('latin1'),
   22: bytes => bytes.toString('latin1'),
+  27: bytes => bytes.toString('latin1'),
   30: bytes => Buffer.from(bytes).swap16().toString('utf16le'),
 }
 
-/** Returns the subject of a certificate in the DER format. */
+/** Returns the subject of a certificate in DER or BER. */
 export function subjectNameOf(certificate: Buffer): string {
   const fields = partsOf(partsOf(readDer(certificate))[0]!)
   // The version comes first, unless it is 1. The subject follows the serial number, the algorithm, the issuer
@@ -45,13 +47,17 @@ function textOf(part: DerValue): string {
   const id = objectIdOf(type)
   const keyword = keywords[id]
   const text = encodings[value.tag]?.(value.content)
-  if (keyword === undefined || text === undefined) return `${id}=#${value.encoded.toString('hex')}`
+  if (keyword === undefined || text === undefined) return `${keyword ?? id}=#${toDer(value).toString('hex')}`
   return `${keyword}=${escaped(text)}`
+}
+
+function toDer({ tag, content, parts }: DerValue): Buffer {
+  return tagged(tag, parts ? Buffer.concat(parts.map(toDer)) : content)
 }
 
 function escaped(text: string): string {
   return text
     .replaceAll(/[,=+<>#;"\\]/g, '\\$&')
     .replaceAll('\0', '\\00')
-    .replace(/^ +| +$/g, spaces => '\\ '.repeat(spaces.length))
+    .replace(/^ +|(?<! ) +$/g, spaces => '\\ '.repeat(spaces.length))
 }

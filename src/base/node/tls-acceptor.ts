@@ -10,6 +10,8 @@
  */
 import type { Socket } from 'node:net'
 import type * as Tls from 'node:tls'
+import { loadAsn1 } from '../certificates/der-reader.ts'
+import { subjectNameOf } from '../certificates/subject-name.ts'
 import type { TlsContext, TlsServer } from '../tls.ts'
 import { plainHost } from './node-address.ts'
 import { nodeClock } from './node-clock.ts'
@@ -34,6 +36,13 @@ type Answer = NonNullable<TlsServer['answerChallenge']>
 type Watch = { fail(reason: string): void; succeed(): void }
 type OnSecure = (socket: Tls.TLSSocket) => void
 
+const subjects = new WeakMap<Socket, string>()
+
+/** Returns the subject of the client's certificate, if an acceptor has verified one. */
+export function certificateSubjectOf(socket: Socket): string | undefined {
+  return subjects.get(socket)
+}
+
 export class TlsAcceptor {
   readonly #tls: TlsServer
   readonly #protocols: readonly string[]
@@ -49,6 +58,7 @@ export class TlsAcceptor {
    * speaks, with the best one first (ALPN). Without any, clients are not asked for one.
    */
   constructor(server: TlsServer, protocols: readonly string[] = [], answer = server.answerChallenge ?? null) {
+    if (server.clientCertificates !== 'none') loadAsn1()
     this.#answer = answer
     this.#tls = server
     this.#protocols = protocols
@@ -95,6 +105,12 @@ export class TlsAcceptor {
         const alert = this.#shaking.has(socket) && alertFor?.(problem.code)
         if (alert) accepted.write(alert)
         return fail(problem.reason)
+      }
+      try {
+        const certificate = socket.getPeerX509Certificate()
+        if (certificate) subjects.set(socket, subjectNameOf(certificate.raw))
+      } catch (error) {
+        return fail(`the name in the client's certificate cannot be read: ${(error as Error).message}`)
       }
       succeed()
       socket._releaseControl()

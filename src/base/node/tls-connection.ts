@@ -7,13 +7,12 @@
  */
 import type { Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
-import { subjectNameOf } from '../certificates/subject-name.ts'
 import type { Address, Connection, ConnectionEvents } from '../network.ts'
 import { Queue } from '../queue.ts'
 import { addressesOf } from './node-address.ts'
 import { readIntoShared } from './read-into.ts'
 import { afterTick } from './time/real-time.ts'
-import type { TlsAcceptor } from './tls-acceptor.ts'
+import { certificateSubjectOf, type TlsAcceptor } from './tls-acceptor.ts'
 
 /** Number of bytes that are encrypted at once. OpenSSL makes records of at most 16 KiB from them. */
 const SLICE_BYTES = 128 << 10
@@ -54,8 +53,7 @@ export function adoptSecured(socket: TLSSocket, accept: (connection: Connection)
   // Without a length, newer versions of Node return only the first chunk.
   const first: Buffer | null = socket.read(socket.readableLength || undefined)
   // The first bytes may already have a request, which needs the name.
-  const certificate = socket.getPeerX509Certificate()
-  if (certificate) connection.certificateSubject = subjectNameOf(certificate.raw)
+  connection.certificateSubject = certificateSubjectOf(socket)
   const events = accept(connection)
   accepted.once('close', () => connection.closed(events))
   if (first) events.data(first)
@@ -118,8 +116,7 @@ class TlsConnection implements Connection {
 
   secured(socket: TLSSocket, events: ConnectionEvents): void {
     this.#socket = socket
-    const certificate = socket.getPeerX509Certificate()
-    if (certificate) this.certificateSubject = subjectNameOf(certificate.raw)
+    this.certificateSubject = certificateSubjectOf(socket)
     this.#events = events
     events.secured?.()
     if (!readIntoShared(socket, bytes => this.#receive(bytes)))

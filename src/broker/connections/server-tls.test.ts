@@ -3,6 +3,7 @@ import { copyFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { connect } from 'node:tls'
 import { expect, test } from 'vitest'
+import { berCertificate } from '../../../test/support/ber.ts'
 import { certificatePath, certificateText } from '../../../test/support/certificates.ts'
 import { temporaryFolder } from '../../../test/support/live-broker.ts'
 import { RawClient } from '../../../test/support/raw-client.ts'
@@ -14,7 +15,7 @@ import { IncrementalAlterConfigs } from '../../protocol/messages/incremental-alt
 const ca = certificateText('authority.pem')
 const alice = certificateText('alice.pem')
 
-async function open(rules: string) {
+async function open(rules: string, trusted = ca) {
   const server = certificateText('server.pem')
   return createBroker({
     host: '127.0.0.1',
@@ -23,7 +24,7 @@ async function open(rules: string) {
       listeners: 'SSL://127.0.0.1:0',
       'ssl.keystore.key': server,
       'ssl.keystore.certificate.chain': server,
-      'ssl.truststore.certificates': ca,
+      'ssl.truststore.certificates': trusted,
       'ssl.client.auth': 'requested',
       'ssl.principal.mapping.rules': rules,
       'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
@@ -45,6 +46,15 @@ test('the name in a client certificate is the user, and a client without one is 
   expect(await createTopic(anonymous)).toBe(ErrorCode.TOPIC_AUTHORIZATION_FAILED)
   expect(await createTopic(client)).toBe(ErrorCode.NONE)
   anonymous.close()
+  client.close()
+  await broker.close()
+})
+
+test('a client whose subject has an indefinite BER length is served under its name', async () => {
+  const identity = berCertificate('alice')
+  const broker = await open('RULE:^CN=(.*)$/$1/', identity.cert)
+  const client = await RawClient.connect(broker.port, '127.0.0.1', { ca, ...identity })
+  expect(await createTopic(client)).toBe(ErrorCode.NONE)
   client.close()
   await broker.close()
 })

@@ -29,11 +29,11 @@ const KEY = /-----BEGIN (?:[A-Z]+ )*PRIVATE KEY-----[\s\S]+?-----END (?:[A-Z]+ )
 const JCEKS_START = 'cececece'
 const SEQUENCE_START = 0x30
 
-/** Returns the key and its certificates from a file. `keyPassword` decrypts a key in PEM or JKS. */
+/** Returns the key and its certificates from a file. `keyPassword` decrypts a key that has its own. */
 export function readIdentity(file: Buffer, password: string | null, keyPassword: string | null): Identity {
   if (isJks(file)) return identityOf(readBinary(() => readJksKey(file, password, keyPassword)))
   if (isPem(file)) return identityOf(readPem(file.toString(), keyPassword ?? password))
-  return identityOf(readStore(file, password ?? keyPassword))
+  return identityOf(readStore(file, password ?? keyPassword, keyPassword))
 }
 
 /** Returns the key and its certificates from two texts in the PEM format. */
@@ -56,7 +56,11 @@ function isPem(file: Buffer): boolean {
   return file.includes('-----BEGIN ')
 }
 
-function readStore(file: Buffer, password: string | null): KeyStoreContent {
+function readStore(
+  file: Buffer,
+  password: string | null,
+  keyPassword: string | null = null,
+): KeyStoreContent {
   if (file.toString('hex', 0, 4) === JCEKS_START) {
     throw new KeyStoreError(
       'it has the format JCEKS, which only Java can read: convert it with ' +
@@ -64,7 +68,7 @@ function readStore(file: Buffer, password: string | null): KeyStoreContent {
     )
   }
   if (file[0] !== SEQUENCE_START) throw new KeyStoreError('it has none of the formats PEM, PKCS12 and JKS')
-  return readBinary(() => readPkcs12(file, password ?? ''))
+  return readBinary(() => readPkcs12(file, password ?? '', keyPassword))
 }
 
 /** Returns the result of `read`, and turns each of its errors into a `KeyStoreError`. */

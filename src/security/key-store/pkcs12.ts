@@ -6,7 +6,7 @@
  * cipher RC2 is refused, because OpenSSL no longer has it.
  */
 import type * as Crypto from 'node:crypto'
-import { type DerValue, objectIdOf, partsOf, readDer } from '../../base/certificates/der-reader.ts'
+import { type DerValue, objectIdOf, octetsOf, partsOf, readDer } from '../../base/certificates/der-reader.ts'
 import { crypto } from '../hashes.ts'
 import { KeyStoreError, KeyStorePasswordError } from './key-store-error.ts'
 
@@ -46,38 +46,49 @@ const ciphers: Readonly<Record<string, { name: string; keyBytes: number }>> = {
 
 /** Limits the time that a damaged store can take. */
 const ITERATIONS_MAX = 10_000_000
+/** A trust store can have thousands of certificates. */
+const VALUES_MAX = 1_000_000
 /** The purposes for which bytes are derived from a password. */
 const Purpose = { KEY: 1, IV: 2, MAC: 3 } as const
 
 /** Returns the first key of a store, and all its certificates. */
-export function readPkcs12(store: Buffer, password: string): KeyStoreContent {
-  const [, safe, mac] = partsOf(readDer(store)) as [DerValue, DerValue, DerValue?]
+export function readPkcs12(store: Buffer, password: string, keyPassword: string | null): KeyStoreContent {
+  const [, safe, mac] = partsOf(readValue(store)) as [DerValue, DerValue, DerValue?]
   const content = dataOf(safe)
   if (mac) requirePassword(mac, content, password)
-  const bags = partsOf(readDer(content)).flatMap(part => partsOf(readDer(openPart(part, password))))
+  const bags = partsOf(readValue(content)).flatMap(part => partsOf(readValue(openPart(part, password))))
   let key: Crypto.KeyObject | undefined
   const certificates: Crypto.X509Certificate[] = []
   for (const bag of bags) {
     const [type, value] = partsOf(bag) as [DerValue, DerValue]
     const id = objectIdOf(type)
     if (id === Id.CERTIFICATE_BAG)
-      certificates.push(new (crypto().X509Certificate)(dataOf(readDer(value.content))))
-    else if (id === Id.KEY_BAG || id === Id.ENCRYPTED_KEY_BAG) key ??= keyOf(value.content, password)
+      certificates.push(new (crypto().X509Certificate)(dataOf(readValue(value.content))))
+    else if (id === Id.KEY_BAG || id === Id.ENCRYPTED_KEY_BAG)
+      key ??= keyOf(value.content, new Set([keyPassword ?? password, password]))
   }
   return { key, certificates }
 }
 
 /** Returns the bytes in a value that consists of a type and an octet string. */
 function dataOf(value: DerValue): Buffer {
-  return readDer(partsOf(value)[1]!.content).content
+  return octetsOf(partsOf(partsOf(value)[1]!)[0]!)
 }
 
-function keyOf(bytes: Buffer, passphrase: string): Crypto.KeyObject {
-  try {
-    return crypto().createPrivateKey({ key: bytes, format: 'der', type: 'pkcs8', passphrase })
-  } catch {
-    throw new KeyStorePasswordError('its key cannot be read with this password')
+function readValue(bytes: Buffer): DerValue {
+  return readDer(bytes, VALUES_MAX)
+}
+
+/** `keytool` ignores a key's own password for this format, so the store's is tried too. */
+function keyOf(bytes: Buffer, passwords: Iterable<string>): Crypto.KeyObject {
+  for (const passphrase of passwords) {
+    try {
+      return crypto().createPrivateKey({ key: bytes, format: 'der', type: 'pkcs8', passphrase })
+    } catch {
+      // The next password may fit.
+    }
   }
+  throw new KeyStorePasswordError('its key cannot be read with this password: check ssl.key.password')
 }
 
 function openPart(part: DerValue, password: string): Buffer {
@@ -86,10 +97,10 @@ function openPart(part: DerValue, password: string): Buffer {
   if (id === Id.DATA) return dataOf(part)
   if (id !== Id.ENCRYPTED_DATA)
     throw new KeyStoreError('it is encrypted for a certificate, not with a password')
-  const [, algorithm, encrypted] = partsOf(partsOf(readDer(value.content))[1]!) as DerValue[]
+  const [, algorithm, encrypted] = partsOf(partsOf(readValue(value.content))[1]!) as DerValue[]
   const decipher = decipherOf(algorithm!, password)
   try {
-    return Buffer.concat([decipher.update(encrypted!.content), decipher.final()])
+    return Buffer.concat([decipher.update(octetsOf(encrypted!)), decipher.final()])
   } catch {
     throw new KeyStorePasswordError('the password is wrong')
   }

@@ -8,9 +8,7 @@
  */
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
-import type { TLSSocket } from 'node:tls'
 import { freeNow } from '../../buffer-pool.ts'
-import { subjectNameOf } from '../../certificates/subject-name.ts'
 import { type Clock, TurnBudget } from '../../clock.ts'
 import {
   HTTP1_CONNECTIONS_MAX,
@@ -38,6 +36,7 @@ import { STALL_CHECK_MS, StallWatch } from '../../stall-watch.ts'
 import { TurnQueue } from '../../turn-queue.ts'
 import { NodeClock } from '../node-clock.ts'
 import { afterTick } from '../time/real-time.ts'
+import { certificateSubjectOf } from '../tls-acceptor.ts'
 import { type Http1Bodies, Http1Body } from './http1-body.ts'
 import { TinyPieces } from './tiny-pieces.ts'
 
@@ -258,11 +257,6 @@ function flushHead(response: ServerResponse): void {
   response.write(Buffer.alloc(0))
   response.flushHeaders() // a response without a body ignores the write
   response.socket?.uncork()
-}
-
-function certificateSubjectOf(socket: Socket): string | undefined {
-  const certificate = (socket as Partial<TLSSocket>).getPeerX509Certificate?.()
-  return certificate && subjectNameOf(certificate.raw)
 }
 
 /** Returns what takes a streamed body. It disconnects a client that has stalled. */
