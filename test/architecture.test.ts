@@ -317,6 +317,8 @@ describe('the world outside is handed in:', () => {
       what: 'node:module',
       in: [
         /^src\/base\/(?:crc32c|linear-pattern)\.ts$/,
+        // The parser of ASN.1 is loaded for the first key store or client certificate.
+        /^src\/base\/certificates\/der-reader\.ts$/,
         // The validator of JSON Schema is loaded for the first payload.
         /^src\/schemas\/json\/validator\.ts$/,
         // Only Windows needs a library to start programs.
@@ -567,6 +569,15 @@ test('every source file is reached from the package or the command', () => {
     .filter(({ path }) => !reached.has(path))
     .map(({ path }) => `${path}:1: nobody imports it`)
   expect(findings).toEqual([])
+})
+
+test('only storage and consensus can stop the broker with an invariant', () => {
+  const others = product.filter(
+    ({ path }) => !/^src\/(storage|cluster\/(raft|replica)|kv\/mvcc|base\/assert)/.test(path),
+  )
+  expect(
+    others.filter(({ code }) => /\binvariant\(|new InvariantError/.test(code)).map(({ path }) => path),
+  ).toEqual([])
 })
 
 test('what is exported is used by another file', () => {

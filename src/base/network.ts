@@ -63,9 +63,13 @@ export interface Connection {
   end(): void
   /** Closes the connection immediately, and discards queued bytes. */
   destroy(): void
+  /**
+   * Reports an exception, and closes the connection. A network in memory lacks this; see `failConnection`.
+   */
+  fail?(error: unknown): void
 }
 
-/** Callbacks that the owner of a connection provides. They must not throw errors. */
+/** Callbacks that the owner of a connection provides. If one throws, the connection is closed. */
 export interface ConnectionEvents {
   /** Called when the handshake of TLS has succeeded, before any bytes arrive. */
   secured?(): void
@@ -98,7 +102,8 @@ export interface Network {
   /**
    * Listens for connections, with TLS if `tls` is given. An empty host means all addresses of the machine,
    * including IPv6. If a connection cannot be accepted, for example because there is no free file descriptor,
-   * `failed` is called and the listener continues.
+   * `failed` is called and the listener continues. It also gets the `ConnectionFault` of each
+   * connection that an exception has closed.
    */
   listen(
     address: Address,

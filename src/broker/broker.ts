@@ -13,7 +13,6 @@
  * their start: the broker stops accepting connections, answers the requests in progress, syncs all files, and
  * releases the locks.
  */
-
 import { BufferPool } from '../base/buffer-pool.ts'
 import { nextTurn, TurnBudget } from '../base/clock.ts'
 import type { Logger } from '../base/logger.ts'
@@ -585,7 +584,7 @@ function reportBroken({ logger, reportFailure }: Start, error: Error): void {
   const { message, stack } = error
   if (error instanceof ForeignFolderError) logger.error({ event: 'foreign-folder' }, message)
   else if (error instanceof DataFolderError) logger.error({ event: 'wrong-version' }, message)
-  else logger.error({ event: 'broken', stack }, `stopping, because an assertion failed: ${message}`)
+  else logger.error({ event: 'broken', stack }, `stopping, because an invariant is broken: ${message}`)
   reportFailure(error)
 }
 

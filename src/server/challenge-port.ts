@@ -3,6 +3,7 @@
  * addresses, and serves only the answers to challenges, which are no secret. Like the port for health, it
  * takes its connections from the reserve, so that a flood of Kafka's clients cannot stop a renewal.
  */
+import { logListenerError } from '../base/connection-fault.ts'
 import type { Http1Limits, HttpHandler } from '../base/http/http.ts'
 import { bindEndpoints, type OpenPort, type PortContext, PortError, type PortTexts } from './port.ts'
 
@@ -54,6 +55,7 @@ export async function openChallengePort(
       evicts: { prefers: () => false },
       handler,
       tls,
+      failed: error => logListenerError(context.logger, error),
     }),
   )
 }

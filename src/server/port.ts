@@ -6,6 +6,7 @@
  * A port is either open on all its endpoints or on none. If a default port is in use, for example by another
  * broker, the broker starts without it. A port that the user has chosen must be free.
  */
+import { logListenerError } from '../base/connection-fault.ts'
 import { hasCode } from '../base/disk.ts'
 import {
   HTTP1_CONNECTIONS_MAX,
@@ -117,7 +118,12 @@ export function bindPort(
   options: ServeOptions,
 ): Promise<OpenPort> {
   return bindEndpoints(context, port, texts, (address, tls) =>
-    context.http.serve(address, { ...options, handler: refuseWebhooks(options.handler), tls }),
+    context.http.serve(address, {
+      ...options,
+      handler: refuseWebhooks(options.handler),
+      tls,
+      failed: error => logListenerError(context.logger, error),
+    }),
   )
 }
 

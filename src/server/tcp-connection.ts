@@ -12,6 +12,7 @@
 import { assert } from '../base/assert.ts'
 import type { BufferPool, BufferRef } from '../base/buffer-pool.ts'
 import type { Clock, Timer } from '../base/clock.ts'
+import { ConnectionClock, failConnection } from '../base/connection-fault.ts'
 import type { MemoryAccount } from '../base/memory-pool.ts'
 import type { Connection, ConnectionEvents } from '../base/network.ts'
 import { StallWatch } from '../base/stall-watch.ts'
@@ -50,6 +51,7 @@ export class TcpConnection implements TcpClient {
   readonly startTls: TcpClient['startTls']
   readonly events: ConnectionEvents
   #connection: Connection
+  readonly #clock: Clock
   readonly #shared: TcpShared
   readonly #closing = new AbortController()
   readonly #accounts: Accounts
@@ -76,6 +78,7 @@ export class TcpConnection implements TcpClient {
     this.startTls = tls && (consent => this.#startTls(tls, consent))
     this.#connection = connection
     this.#shared = shared
+    this.#clock = new ConnectionClock(shared.clock, error => this.fail(error))
     this.#accounts = shared.accountsOf(this.host)
     connection.keepAlive?.(KEEP_ALIVE_MS)
     this.events = {
@@ -107,7 +110,7 @@ export class TcpConnection implements TcpClient {
   send(parts: readonly Uint8Array[]): Promise<void> {
     if (!this.#batch) {
       this.#batch = { parts: [], sent: this.#newWait() }
-      this.#shared.clock.soon(() => this.#flush())
+      this.#clock.soon(() => this.#flush())
     }
     for (const part of parts) this.#batch.parts.push(part)
     return this.#batch.sent.promise
@@ -128,6 +131,10 @@ export class TcpConnection implements TcpClient {
     return { buffer: held.buffer.subarray(0, bytes), release }
   }
 
+  fail(error: unknown): void {
+    failConnection(this.#connection, error)
+  }
+
   close(): void {
     this.#connection.destroy()
     this.#abort()
@@ -139,7 +146,7 @@ export class TcpConnection implements TcpClient {
     this.#skip(this.#end - this.#start)
     if (this.signal.aborted) return
     this.#flush()
-    this.#linger = this.#shared.clock.after(LINGER_MS, () => this.close(), 'tcp-linger')
+    this.#linger = this.#clock.after(LINGER_MS, () => this.close(), 'tcp-linger')
     this.#connection.end()
   }
 

@@ -8,6 +8,7 @@
  * - The connections of another machine share their part of it. So one machine cannot hold up the others.
  */
 import { BufferPool } from '../base/buffer-pool.ts'
+import { failConnection, logListenerError } from '../base/connection-fault.ts'
 import { isLoopbackIp } from '../base/ip-address.ts'
 import { MemoryAccount, MemoryPool } from '../base/memory-pool.ts'
 import type { ConnectionEvents, Network } from '../base/network.ts'
@@ -55,11 +56,10 @@ export async function openTcpPort(
           leave()
         })
         clients.add(client)
-        void serve(client, service, shared)
+        serve(client, service, shared).catch(error => failConnection(connection, error))
         return client.events
       },
-      error =>
-        logger.limited('accept', { event: 'accept-failed' }, `cannot accept a connection: ${error.message}`),
+      error => logListenerError(logger, error),
     ),
   )
   const check = () => {

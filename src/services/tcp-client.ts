@@ -32,6 +32,8 @@ export interface TcpClient {
   readonly startTls: ((consent: Uint8Array) => Promise<Principal | undefined>) | undefined
   /** Closes the connection at once. */
   close(): void
+  /** Logs an exception of work that the handler does not await, and closes the connection. */
+  fail(error: unknown): void
 }
 
 /** Ends a connection whose client breaks the protocol. The log gets the message, but no stack. */

@@ -17,7 +17,7 @@
  *
  * `docs/formats/sealed-file.md` has the byte table.
  */
-import { assert } from '../base/assert.ts'
+import { invariant } from '../base/assert.ts'
 import { crc32c } from '../base/crc32c.ts'
 import { CorruptionError } from '../base/disk.ts'
 
@@ -38,7 +38,7 @@ export class UnknownVersionError extends Error {
 
 /** Returns the bytes of a file with this magic, version and body. The magic has four characters. */
 export function sealFile(magic: string, version: number, body: Uint8Array): Buffer {
-  assert(magic.length === 4, 'a magic has four characters')
+  invariant(magic.length === 4, 'a magic has four characters')
   const bytes = Buffer.alloc(HEADER_BYTES + body.length)
   bytes.write(magic, 0, 'latin1')
   bytes.writeUInt16BE(version, 8)

@@ -152,12 +152,17 @@ export class GrpcCall implements StreamEvents, RpcCaller {
   async #run(work: Promise<void>): Promise<void> {
     this.#isRunning = true
     try {
-      await work
+      try {
+        await work
+      } catch (error) {
+        this.#fail(error)
+      } finally {
+        this.#isRunning = false
+        this.#stop()
+      }
     } catch (error) {
-      this.#fail(error)
+      this.#options.stream.failConnection(error)
     }
-    this.#isRunning = false
-    this.#stop()
   }
 
   async #serveUnary({ unary }: Extract<RpcMethod, { unary: unknown }>): Promise<void> {

@@ -8,6 +8,7 @@
  * something to ask.
  */
 import { type Clock, type Timer, TurnBudget } from '../clock.ts'
+import { ConnectionClock, failConnection } from '../connection-fault.ts'
 import type { HttpHandler } from '../http/http.ts'
 import type { MemoryPool } from '../memory-pool.ts'
 import type { Connection, ConnectionEvents } from '../network.ts'
@@ -50,7 +51,7 @@ export class GrpcServer {
 
   /** Serves a client. The caller passes on the events of the connection. */
   accept(client: Connection): ConnectionEvents {
-    const clock = this.#clock
+    const clock = new ConnectionClock(this.#clock, error => failConnection(client, error))
     const methods = this.#methods
     const budget = this.#budget
     const { messageBytes } = this.#limits
@@ -76,7 +77,13 @@ export class GrpcServer {
   #checkStallsLater(): void {
     const check = () => {
       this.#stallCheck = undefined
-      for (const connection of this.#connections) connection.checkStalls()
+      for (const connection of this.#connections) {
+        try {
+          connection.checkStalls()
+        } catch (error) {
+          connection.fail(error)
+        }
+      }
       if (this.#connections.size > 0) this.#checkStallsLater()
     }
     this.#stallCheck ??= this.#clock.after(STALL_CHECK_MS, check, 'grpc-stalls')

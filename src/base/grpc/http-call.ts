@@ -54,7 +54,7 @@ export class HttpCall implements StreamEvents, BodySource {
     this.#stream = stream
     this.#headers = headers
     this.#client = client
-    void this.#run(handler)
+    this.#run(handler).catch(error => this.#stream.failConnection(error))
   }
 
   get contentLength(): number | undefined {

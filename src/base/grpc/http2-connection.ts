@@ -18,6 +18,7 @@
  *   is told to make fewer calls at once. Calls that are under way already are refused, and it repeats them.
  */
 import type { Clock } from '../clock.ts'
+import { failConnection } from '../connection-fault.ts'
 import type { MemoryAccount } from '../memory-pool.ts'
 import type { Connection, ConnectionEvents } from '../network.ts'
 import type { RpcLimits } from '../rpc.ts'
@@ -239,7 +240,15 @@ export class Http2Connection implements ConnectionEvents, StreamConnection {
     const unread = this.#unread ?? NOTHING
     this.#unread = undefined
     this.#work = 0
-    this.#read(unread)
+    try {
+      this.#read(unread)
+    } catch (error) {
+      this.fail(error)
+    }
+  }
+
+  fail(error: unknown): void {
+    failConnection(this.#connection, error)
   }
 
   #pauseOrResume(): void {

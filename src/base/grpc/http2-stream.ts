@@ -64,6 +64,7 @@ export interface StreamConnection {
   refuse(stream: number, code: number): void
   /** Forgets a stream, because its work has ended. */
   remove(stream: Http2Stream): void
+  fail(error: unknown): void
 }
 
 export class Http2Stream {
@@ -156,15 +157,23 @@ export class Http2Stream {
     }
     this.#isExpecting = true
     const { uploads } = this.#connection.memory
-    void uploads.take(bytes, this.signal).then(isGranted => {
-      if (!isGranted) return
-      // A request without a length can end while it waits.
-      if (this.#isOver || !this.#isExpecting) return uploads.add(-bytes)
-      this.#uploadBytes = bytes
-      this.#allowedBytes = bytes
-      this.#count()
-      this.#allowMore()
-    })
+    uploads
+      .take(bytes, this.signal)
+      .then(isGranted => {
+        if (!isGranted) return
+        // A request without a length can end while it waits.
+        if (this.#isOver || !this.#isExpecting) return uploads.add(-bytes)
+        this.#uploadBytes = bytes
+        this.#allowedBytes = bytes
+        this.#count()
+        this.#allowMore()
+      })
+      .catch(error => this.failConnection(error))
+  }
+
+  /** Closes the whole connection, because an exception may have left its state half changed. */
+  failConnection(error: unknown): void {
+    this.#connection.fail(error)
   }
 
   /** Notes that the owner has taken a request, and that it now needs `moreBytes` of memory more. */

@@ -149,6 +149,8 @@ export interface ServeOptions {
   readonly admit: AdmitConnection
   /** Answers all requests that do not use gRPC. */
   readonly handler: HttpHandler
+  /** Gets the `ConnectionFault` of each connection that an exception has closed. */
+  readonly failed?: (error: Error) => void
   readonly http1?: Partial<Http1Limits>
   /**
    * With this, a full port without HTTP/2 closes an old connection instead of the new one. It closes those

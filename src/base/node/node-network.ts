@@ -9,6 +9,7 @@
 import { writeSync } from 'node:fs'
 import { createServer, connect as dial, type Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
+import { guardEvents, guardScheduler, type OnFault, runGuarded } from '../connection-fault.ts'
 import type { Address, Connection, ConnectionEvents, Listener, Network } from '../network.ts'
 import type { TlsClient, TlsServer } from '../tls.ts'
 import { bindAddressOf, DIAL_OPTIONS, ipAddressesOf } from './name-cache.ts'
@@ -17,6 +18,7 @@ import { NodeClock } from './node-clock.ts'
 import { withoutFirst } from './node-file.ts'
 import { onFirstByte } from './plain-or-tls.ts'
 import { isOfNode, readInto } from './read-into.ts'
+import { faultHandlerOf, guardAccept, guardSocket, inheritGuard } from './socket-guard.ts'
 import { afterTick, areTicksFaked } from './time/real-time.ts'
 import { TlsAcceptor } from './tls-acceptor.ts'
 import { dialWithTls, tlsErrorOf } from './tls-client.ts'
@@ -57,14 +59,15 @@ export class NodeNetwork implements Network {
     }
     return new Promise((resolve, reject) => {
       const acceptor = tls && new TlsAcceptor(tls)
-      const server = createServer(options, accepted => {
+      const begin = (accepted: Socket) => {
         if (!acceptor) return this.#begin(accepted, accept)
         if (!tls.acceptsPlain) return void serveWithTls(accepted, acceptor, accept)
         onFirstByte(accepted, tls.handshakeMs, isTls => {
           if (isTls) serveWithTls(accepted, acceptor, accept)
           else this.adopt(accepted, accept)
         })
-      })
+      }
+      const server = createServer(options, guardAccept(begin, failed))
       server.once('error', reject)
       // jest fakes only its own copy of `process`, which does no harm. So the fake alone is no reason to
       // fail.
@@ -109,11 +112,15 @@ export class NodeNetwork implements Network {
         socket.off('error', fail)
         signal?.removeEventListener('abort', abort)
         socket.setNoDelay(true).setKeepAlive(true, KEEP_ALIVE_MS)
+        let reason: Error | undefined
+        guardSocket(socket, fault => {
+          reason = fault
+          reject(fault)
+        })
         const connection = new NodeConnection(socket)
-        const events = begin(connection)
+        const events = guardEvents(() => begin(connection), connection.fail)
         socket.on('data', events.data)
         socket.on('drain', events.drain)
-        let reason: Error | undefined
         socket.on('error', error => {
           if (tls) reason = tlsErrorOf(error)
         })
@@ -138,19 +145,20 @@ export class NodeNetwork implements Network {
     }
     // Without a length, newer versions of Node return only the first chunk.
     const first: Buffer | null = accepted.read(accepted.readableLength || undefined)
-    this.#begin(accepted, connection => {
-      const events = accept(connection)
-      if (first) events.data(first)
-      return events
-    })
+    this.#begin(accepted, accept, first)
   }
 
-  #begin(accepted: Socket, accept: (connection: Connection) => ConnectionEvents): void {
+  #begin(
+    accepted: Socket,
+    accept: (connection: Connection) => ConnectionEvents,
+    first?: Buffer | null,
+  ): void {
     // A socket without a remote address belongs to a connection that has already been closed.
     if (accepted.remoteAddress === undefined) return void accepted.destroy()
     this.#readBuffer ??= Buffer.allocUnsafeSlow(READ_BYTES)
     let events: ConnectionEvents | undefined
     const socket = readInto(accepted, this.#readBuffer, bytes => events?.data(bytes))
+    inheritGuard(socket, accepted)
     const onClose = () => events!.close()
     const connection: Connection = new NodeConnection(socket)
     connection.startTls = tls => {
@@ -159,10 +167,10 @@ export class NodeNetwork implements Network {
       socket.off('drain', events!.drain).off('close', onClose)
       return serveWithTls(socket, acceptors.get(tls)!, () => events!)
     }
-    events = accept(connection)
+    events = guardEvents(() => accept(connection), faultHandlerOf(socket))
+    if (first) events.data(first)
     socket.on('drain', events.drain)
     socket.on('close', onClose)
-    socket.on('error', () => {}) // nothing to do: a `close` event follows
     // `accept` may have paused the connection already.
     if (!socket.isPaused()) socket.resume()
   }
@@ -172,6 +180,8 @@ class NodeConnection implements Connection {
   readonly local: Address
   readonly remote: Address
   readonly descriptor: number | undefined
+  readonly fail: OnFault
+  readonly #afterTick: (run: () => void) => void
   readonly #socket: Socket
   /** The descriptor, if bytes may be written to it without the socket's stream; otherwise −1. */
   readonly #direct: number
@@ -179,6 +189,8 @@ class NodeConnection implements Connection {
 
   constructor(socket: Socket) {
     this.#socket = socket
+    this.fail = faultHandlerOf(socket)
+    this.#afterTick = guardScheduler(afterTick, this.fail)
     this.descriptor = (socket as Socket & { _handle?: { fd?: number } | null })._handle?.fd
     this.#direct = isOfNode(socket) && !('encrypted' in socket) ? (this.descriptor ?? -1) : -1
     const { local, remote } = addressesOf(socket)
@@ -200,12 +212,12 @@ class NodeConnection implements Connection {
     const left = this.#sendDirectly(parts)
     const joined = left.length <= 1 ? left : [...join(left)]
     if (this.#socket.destroyed || joined.length === 0) {
-      if (onSent) afterTick(onSent)
+      if (onSent) this.#afterTick(onSent)
       return
     }
     if (joined.length > 1) this.#socket.cork()
     for (let i = 0; i < joined.length - 1; i++) this.#socket.write(joined[i]!)
-    if (onSent) this.#socket.write(joined[joined.length - 1]!, onSent)
+    if (onSent) this.#socket.write(joined[joined.length - 1]!, runGuarded.bind(undefined, onSent, this.fail))
     else this.#socket.write(joined[joined.length - 1]!)
     if (joined.length > 1) this.#socket.uncork()
   }

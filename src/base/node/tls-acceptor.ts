@@ -16,6 +16,7 @@ import type { TlsContext, TlsServer } from '../tls.ts'
 import { plainHost } from './node-address.ts'
 import { nodeClock } from './node-clock.ts'
 import { onClientHello } from './plain-or-tls.ts'
+import { inheritGuard } from './socket-guard.ts'
 import { prepareAlert } from './tls-alert.ts'
 
 /** Without this text, OpenSSL refuses clients that show a certificate and resume a session. */
@@ -75,7 +76,8 @@ export class TlsAcceptor {
     const answer = this.#answer
     const host = plainHost(accepted.remoteAddress ?? '')
     const endsAt = nodeClock.mono() + this.#tls.handshakeMs
-    const watch = (socket: Socket) => this.#watch(socket, host, endsAt - nodeClock.mono())
+    const watch = (socket: Socket) =>
+      this.#watch(inheritGuard(socket, accepted), host, endsAt - nodeClock.mono())
     if (!answer) return void this.#shakeHands(accepted, watch, onSecure)
     const waiting = watch(accepted)
     onClientHello(accepted, hello => {

@@ -7,10 +7,12 @@
  */
 import type { Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
+import { guardEvents, type OnFault, runGuarded } from '../connection-fault.ts'
 import type { Address, Connection, ConnectionEvents } from '../network.ts'
 import { Queue } from '../queue.ts'
 import { addressesOf } from './node-address.ts'
 import { readIntoShared } from './read-into.ts'
+import { faultHandlerOf } from './socket-guard.ts'
 import { afterTick } from './time/real-time.ts'
 import { certificateSubjectOf, type TlsAcceptor } from './tls-acceptor.ts'
 
@@ -36,8 +38,7 @@ export function serveWithTls(
   const connection = new TlsConnection(accepted, () =>
     acceptor.begin(accepted, socket => connection.secured(socket, events)),
   )
-  const events = accept(connection)
-  accepted.on('error', () => {}) // nothing to do: a `close` event follows
+  const events = guardEvents(() => accept(connection), connection.fail)
   accepted.once('close', () => connection.closed(events))
   connection.begin()
   return connection
@@ -54,7 +55,7 @@ export function adoptSecured(socket: TLSSocket, accept: (connection: Connection)
   const first: Buffer | null = socket.read(socket.readableLength || undefined)
   // The first bytes may already have a request, which needs the name.
   connection.certificateSubject = certificateSubjectOf(socket)
-  const events = accept(connection)
+  const events = guardEvents(() => accept(connection), connection.fail)
   accepted.once('close', () => connection.closed(events))
   if (first) events.data(first)
   connection.secured(socket, events)
@@ -96,6 +97,11 @@ class TlsConnection implements Connection {
     const { local, remote } = addressesOf(accepted)
     this.local = local
     this.remote = remote
+  }
+
+  readonly fail: OnFault = error => {
+    faultHandlerOf(this.#socket ?? this.#accepted)(error)
+    this.destroy()
   }
 
   get sendProgress(): number {
@@ -173,7 +179,8 @@ class TlsConnection implements Connection {
   closed(events: ConnectionEvents): void {
     this.#isCloseHeld = this.#held.length > 0
     this.pendingBytes = 0
-    for (let part = this.#take(); part; part = this.#take()) part.onSent?.()
+    for (let part = this.#take(); part; part = this.#take())
+      if (part.onSent) runGuarded(part.onSent, this.fail)
     if (!this.#isCloseHeld) events.close()
   }
 
@@ -206,7 +213,7 @@ class TlsConnection implements Connection {
     this.#isWriting = false
     const isOpen = !this.#accepted.destroyed
     if (isOpen) this.pendingBytes -= bytes
-    for (const onSent of done) onSent()
+    for (const onSent of done) runGuarded(onSent, this.fail)
     if (!isOpen || this.#isWriting) return
     if (this.pendingBytes > 0) this.#write()
     else this.#drained()

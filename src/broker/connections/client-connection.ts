@@ -22,11 +22,11 @@
  *   end           the broker closes: requests that have started are answered, others are dropped
  *   closed        the socket is closed: everything that the connection holds is released
  */
-
-import { AssertionError } from '../../base/assert.ts'
+import { InvariantError } from '../../base/assert.ts'
 import type { BufferPool, BufferRef } from '../../base/buffer-pool.ts'
 import { isError, isPromise } from '../../base/built-ins.ts'
 import type { Clock } from '../../base/clock.ts'
+import { ConnectionClock } from '../../base/connection-fault.ts'
 import { FrameMemory } from '../../base/frame-memory.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Address, Connection } from '../../base/network.ts'
@@ -103,8 +103,8 @@ export interface ConnectionOptions {
   listenerName: string
   advertised: Address
   onClosed: () => void
-  /** Called if an assertion fails while a request is handled. The caller must stop the broker. */
-  onBroken: (error: AssertionError) => void
+  /** Called if an invariant is broken while a request is handled. The caller must stop the broker. */
+  onBroken: (error: InvariantError) => void
 }
 
 /** A connection as the console shows it. It keeps neither the socket nor a buffer in memory. */
@@ -121,6 +121,8 @@ export class ClientConnection implements Session, WatchedConnection {
   readonly advertised: Address
   readonly usage: ConnectionUsage
   readonly #options: ConnectionOptions
+  /** For deferred work, whose exceptions close the connection. */
+  readonly #clock: Clock
   readonly #connection: Connection
   readonly #frameMemory: FrameMemory
   readonly #assembler: FrameAssembler
@@ -152,7 +154,8 @@ export class ClientConnection implements Session, WatchedConnection {
   constructor(options: ConnectionOptions) {
     const { connection, limits, limitHits } = options
     this.#options = options
-    this.#waiters = new ConnectionWaiters(options.clock)
+    this.#clock = new ConnectionClock(options.clock, error => this.#refuse(error))
+    this.#waiters = new ConnectionWaiters(this.#clock)
     this.#connection = connection
     this.usage = new ConnectionUsage(options.clock)
     this.listenerName = options.listenerName
@@ -167,7 +170,7 @@ export class ClientConnection implements Session, WatchedConnection {
       allocate: bytes => this.#frameMemory.allocate(bytes),
       keep: (chunk, start) => options.received.keep(chunk, start),
     })
-    this.#mute = new ConnectionMute(options.clock, () => this.drained())
+    this.#mute = new ConnectionMute(this.#clock, () => this.drained())
     this.#requests = this.#countRequestsIn(options.gate ? options.loginMemory : options.memory)
     this.#responses = new ConnectionResponses({
       connection,
@@ -176,7 +179,7 @@ export class ClientConnection implements Session, WatchedConnection {
       limitHits,
       usage: this.usage,
     })
-    this.#watch = new ConnectionWatch(options.clock, limits, this)
+    this.#watch = new ConnectionWatch(this.#clock, limits, this)
     this.login = options.gate
     if (!options.gate) return
     this.#assembler.frameBytesMax = limits.loginFrameBytesMax
@@ -408,7 +411,7 @@ export class ClientConnection implements Session, WatchedConnection {
     slot.isDone = true
     if (this.#isFlushing) return
     this.#isFlushing = true
-    this.#options.clock.soon(() => this.#flush())
+    this.#clock.soon(() => this.#flush())
   }
 
   /**
@@ -492,7 +495,7 @@ export class ClientConnection implements Session, WatchedConnection {
 
   /** Closes the connection, because it received a request that cannot be served. */
   #refuse(error: unknown): void {
-    if (error instanceof AssertionError) {
+    if (error instanceof InvariantError) {
       this.#options.onBroken(error)
       return
     }

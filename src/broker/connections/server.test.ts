@@ -4,7 +4,7 @@ import { bareContext } from '../../../test/support/bare-context.ts'
 import { FakeConnection } from '../../../test/support/fake-connection.ts'
 import { createTopic, fetchAll, produce, startLiveBroker } from '../../../test/support/live-broker.ts'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
-import { assert } from '../../base/assert.ts'
+import { invariant } from '../../base/assert.ts'
 import { BufferPool } from '../../base/buffer-pool.ts'
 import { type LogFields, silentLogger } from '../../base/logger.ts'
 import type { Address, Connection, ConnectionEvents, Network } from '../../base/network.ts'
@@ -199,12 +199,12 @@ describe('connections', () => {
     expect(refused(enter('127.0.0.1'))).toBe(0)
   })
 
-  test('all end when an assertion fails, and no new ones are accepted', async () => {
+  test('all end when an invariant is broken, and no new ones are accepted', async () => {
     const wrong = handler(ApiVersions, {
       versions: [0, 0],
       handle() {
         try {
-          assert(2 + 2 === Number('5'), 'two and two are five')
+          invariant(2 + 2 === Number('5'), 'two and two are five')
         } catch (error) {
           return { ...wireErrorOf(error, { logger: silentLogger, limitHits: new LimitHits() }), apiKeys: [] }
         }

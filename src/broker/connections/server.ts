@@ -5,11 +5,11 @@
  * its address (`connection_creation_rate`) is closed after a delay, so that the client gains nothing by
  * reconnecting immediately.
  */
-
-import type { AssertionError } from '../../base/assert.ts'
+import { InvariantError } from '../../base/assert.ts'
 import type { BufferPool } from '../../base/buffer-pool.ts'
 import { type Clock, waitAtMost } from '../../base/clock.ts'
 import { Ring } from '../../base/collections/ring.ts'
+import { ConnectionFault, guardEvents, logListenerError } from '../../base/connection-fault.ts'
 import { isLoopbackIp } from '../../base/ip-address.ts'
 import { listenOnAll } from '../../base/listen-on-all.ts'
 import type { Logger } from '../../base/logger.ts'
@@ -65,7 +65,7 @@ export interface ServerOptions {
   limitHits: LimitHits
   limiter: ConnectionLimiter
   /** Called if an assertion fails, after the server has closed all connections and stopped listening. */
-  onBroken: (error: AssertionError) => void
+  onBroken: (error: InvariantError) => void
 }
 
 /** Manages all listeners and connections of the broker. */
@@ -184,7 +184,7 @@ export class Server {
       this.#options.network.listen(
         address,
         connection => this.#accept(connection, config),
-        error => this.#noteUnaccepted(error),
+        error => this.#noteListenerError(error),
         this.#options.certificates?.get(config.name),
       )
     const listeners = await listenOnAll(config.bindHosts, config.port, listen)
@@ -236,7 +236,12 @@ export class Server {
       onClosed() {},
     })
     client.admit(user)
-    return { ...eventsOf(client), peek: chunk => client.peek(chunk) }
+    // A tunnel has no socket whose guard would do this.
+    const events = guardEvents(
+      () => eventsOf(client),
+      error => this.#fail(connection, error),
+    )
+    return { ...events, peek: chunk => client.peek(chunk) }
   }
 
   #serve(
@@ -310,20 +315,26 @@ export class Server {
   }
 
   /**
-   * Closes all connections and listeners after a failed assertion, so that no client gets another response.
+   * Closes all connections and listeners after a broken invariant, so that no client gets another response.
    */
-  #halt(error: AssertionError): void {
+  #halt(error: InvariantError): void {
     this.#isClosing = true
     for (const listener of this.#listeners.splice(0)) void listener.close()
     for (const connection of [...this.#connections, ...this.#held]) connection.destroy()
     this.#options.onBroken(error)
   }
 
-  #noteUnaccepted(error: Error): void {
+  #fail(connection: Connection, error: unknown): void {
+    if (error instanceof InvariantError) this.#halt(error)
+    else logListenerError(this.#options.logger, ConnectionFault.from(error))
+    connection.destroy()
+  }
+
+  #noteListenerError(error: Error): void {
+    logListenerError(this.#options.logger, error)
+    if (error instanceof ConnectionFault) return
     this.counters.refused++
     if (/E[MN]FILE/.test(error.message)) this.#options.limitHits.note('loggerhead.open.files.reserve')
-    const fields = { event: 'accept-failed', error: error.message }
-    this.#options.logger.limited('accept', fields, 'a connection could not be accepted')
   }
 
   /** Returns the limit that a new connection exceeds, or undefined if the connection may stay open. */

@@ -2,7 +2,7 @@
  * Converts errors to the codes and messages that clients receive. Logs the errors that were not caused by a
  * client.
  */
-import { AssertionError } from '../../base/assert.ts'
+import { InvariantError } from '../../base/assert.ts'
 import { isError } from '../../base/built-ins.ts'
 import { CorruptionError, isSystemError } from '../../base/disk.ts'
 import type { Logger } from '../../base/logger.ts'
@@ -36,10 +36,10 @@ export async function outcomeOf(recipient: ErrorRecipient, run: () => Promise<vo
 /**
  * Returns the code and message for any error. Logs errors that were not caused by a client: a damaged file
  * with the position of the damage, a disk error with the file, and an unexpected error with its stack.
- * Clients never receive such details. A failed assertion is thrown again, because it must stop the broker.
+ * Clients never receive such details. A broken invariant is thrown again, because it must stop the broker.
  */
 export function wireErrorOf(error: unknown, { logger, limitHits }: ErrorRecipient): WireError {
-  if (error instanceof AssertionError) throw error
+  if (error instanceof InvariantError) throw error
   limitHits.noteError(error)
   if (error instanceof KafkaError) {
     if (isSystemError(error.cause)) reportDisk(error.cause, logger)

@@ -18,9 +18,10 @@
  * - What `connected` sends first is the first frame that `received` gets from that connection.
  * - No frame of an older connection reaches `received` after one of a newer connection.
  */
-import { AssertionError } from '../../base/assert.ts'
+import { InvariantError } from '../../base/assert.ts'
 import type { BufferPool, BufferRef } from '../../base/buffer-pool.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
+import { logListenerError } from '../../base/connection-fault.ts'
 import { FrameMemory } from '../../base/frame-memory.ts'
 import { listenOnAll } from '../../base/listen-on-all.ts'
 import type { Logger } from '../../base/logger.ts'
@@ -84,7 +85,7 @@ export interface PeerLinksOptions {
   /** Returns whether this broker must notice within the timeout that another one is silent. */
   isWatched: (nodeId: number) => boolean
   /** Called if an assertion fails while a frame is processed. This broker must not continue then. */
-  onBroken: (error: AssertionError) => void
+  onBroken: (error: InvariantError) => void
   /** Called if the build of this broker does not fit its cluster. This broker must not continue then. */
   onMisfit: (reason: string) => void
 }
@@ -178,7 +179,8 @@ export class PeerLinks {
     const { listener, network } = this.#options
     const tls = this.#options.own.tls?.server
     const accept = (connection: Connection) => this.#accept(connection)
-    const listen = (address: Address) => network.listen(address, accept, undefined, tls)
+    const listen = (address: Address) =>
+      network.listen(address, accept, error => logListenerError(this.#options.logger, error), tls)
     this.#listeners.push(...(await listenOnAll(listener.bindHosts, listener.port, listen)))
     this.#options.own.address.port ||= this.#listeners[0]!.address.port
     this.#asked = this.#seeds.open()
@@ -527,7 +529,7 @@ export class PeerLinks {
     try {
       assembler.push(bytes)
     } catch (error) {
-      if (error instanceof AssertionError) {
+      if (error instanceof InvariantError) {
         this.#options.onBroken(error)
         return
       }

@@ -26,7 +26,7 @@
  * The parts that can be understood alone have their own files: who may win (`election`), what a leader knows
  * about its followers (`leadership`, `progress`), and where two logs differ (`log-matching`).
  */
-import { AssertionError, assert } from '../../base/assert.ts'
+import { InvariantError, invariant } from '../../base/assert.ts'
 import { Election, isUpToDate } from './election.ts'
 import { Leadership, NOBODY } from './leadership.ts'
 import { findConflict, type GroupLog, isMatching, nextComparison } from './log-matching.ts'
@@ -508,7 +508,7 @@ export class RaftNode {
       return
     }
     this.#adoptTerm(term)
-    if (this.#leadership) throw new AssertionError(`${from} and ${this.id} both lead term ${term}`)
+    if (this.#leadership) throw new InvariantError(`${from} and ${this.id} both lead term ${term}`)
     this.#election = null
     this.#leader = from
 
@@ -543,7 +543,7 @@ export class RaftNode {
   }
 
   #truncate(to: number): number {
-    assert(to >= this.#committedEnd, `truncation to ${to}, below the committed ${this.#committedEnd}`)
+    invariant(to >= this.#committedEnd, `truncation to ${to}, below the committed ${this.#committedEnd}`)
     this.#toDo().truncateTo = to
     this.#truncations++
     this.#durableEnd = Math.min(this.#durableEnd, to)

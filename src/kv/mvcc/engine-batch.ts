@@ -4,7 +4,7 @@
  * A write of the engine costs more than most commands, because the engine logs it. Later commands see what
  * earlier ones have changed, although the engine does not have it yet.
  */
-import { assert } from '../../base/assert.ts'
+import { invariant } from '../../base/assert.ts'
 import type { KeyRange, KeyValueEngine, Operation, Scan, ScanOptions } from '../../storage/engine.ts'
 import { EVERYTHING, isLookedUp } from './keys.ts'
 import type { EngineReader } from './view.ts'
@@ -69,7 +69,7 @@ export class EngineBatch implements EngineReader {
 
   get(key: Buffer): Buffer | undefined | Promise<Buffer | undefined> {
     if (this.#operations.length === 0) return this.#engine.get(key)
-    assert(isLookedUp(key), 'changes and older versions are only scanned')
+    invariant(isLookedUp(key), 'changes and older versions are only scanned')
     const value = this.#values.get(key.toString('latin1'))
     if (value === undefined && !this.#isEmptied) return this.#engine.get(key)
     return value ?? undefined

@@ -2,7 +2,7 @@
  * The engine that `openBtree` returns. It writes each batch to the log, and then passes the batch to the
  * queue that applies it to the tree. From time to time it takes a checkpoint.
  */
-import { assert } from '../../base/assert.ts'
+import { invariant } from '../../base/assert.ts'
 import type { Clock } from '../../base/clock.ts'
 import { hasCode } from '../../base/disk.ts'
 import { encodeBatch } from '../engine/batch-codec.ts'
@@ -105,7 +105,7 @@ export class BtreeEngine implements KeyValueEngine {
 
   write(batch: readonly Operation[], { durable = false }: { durable?: boolean } = {}): Promise<void> {
     this.#requireOpen()
-    assert(
+    invariant(
       this.#wal.isKept || !durable,
       'an engine without a log has no durable batches; call sync() instead',
     )
@@ -169,7 +169,7 @@ export class BtreeEngine implements KeyValueEngine {
         return this.#scanView(view, range, options)
       },
       release: () => {
-        assert(!released, 'a snapshot is released once')
+        invariant(!released, 'a snapshot is released once')
         released = true
         this.#openSnapshots--
         this.#queue.releaseView(view)
@@ -329,6 +329,6 @@ export class BtreeEngine implements KeyValueEngine {
   }
 
   #requireOpen(): void {
-    assert(!this.#isClosed, 'a closed engine is not used')
+    invariant(!this.#isClosed, 'a closed engine is not used')
   }
 }

@@ -13,7 +13,7 @@
  * A checkpoint stores the free pages as a bitmap, which `PageSet` encodes. The page pool uses another
  * `PageSet` for its dirty pages.
  */
-import { assert } from '../../base/assert.ts'
+import { invariant } from '../../base/assert.ts'
 
 /**
  * Maximum number of pages that one call of `reclaim` frees. After a checkpoint, tens of thousands of pages
@@ -120,7 +120,7 @@ export class PageSet {
 
   add(page: number, count = 1): void {
     for (let each = page; each < page + count; each++) {
-      assert(!this.has(each), 'a page is added to a set only once')
+      invariant(!this.has(each), 'a page is added to a set only once')
       const word = each >>> 5
       if (word >= this.#words.length) this.#grow(word)
       this.#words[word]! |= 1 << (each & 31)
@@ -131,7 +131,7 @@ export class PageSet {
 
   delete(page: number, count = 1): void {
     for (let each = page; each < page + count; each++) {
-      assert(this.has(each), 'a page that is deleted from a set was in it')
+      invariant(this.has(each), 'a page that is deleted from a set was in it')
       this.#words[each >>> 5]! &= ~(1 << (each & 31))
     }
     this.#count -= count

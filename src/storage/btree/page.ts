@@ -24,7 +24,7 @@
  * of a buffer (`key`, `start`, `end`), and fields are read at fixed positions instead of being decoded into
  * objects. The binary search first compares the heads in the slots, so it rarely has to read a cell.
  */
-import { assert } from '../../base/assert.ts'
+import { invariant } from '../../base/assert.ts'
 import type { Cell } from './cell.ts'
 import {
   LSN_AT,
@@ -423,7 +423,7 @@ export class Page {
 
   /** Adds the first child to an empty inner node. The cell of this child has no key. */
   appendFirstChild(number: number): void {
-    assert(this.count === 0, 'only the first child has no key')
+    invariant(this.count === 0, 'only the first child has no key')
     const { view, base } = this
     const slot = base + PAGE_HEADER_BYTES + this.prefixLength
     const at = this.pageBytes - WORD_BYTES
@@ -453,7 +453,7 @@ export class Page {
     this.reset(source.level, source.prefix)
     const start = source.isLeaf || source.count === 0 ? 0 : 1
     if (start === 1) this.appendFirstChild(source.child(0))
-    assert(this.append(source, start, source.count), 'cells that fitted into a page fit into its copy')
+    invariant(this.append(source, start, source.count), 'cells that fitted into a page fit into its copy')
   }
 
   /** Returns the position of a cell in the page. */

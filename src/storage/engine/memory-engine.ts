@@ -11,7 +11,7 @@
  *   epoch in which it was created. In a later epoch, it is copied first. The same applies to the list of
  *   leaves. So a snapshot itself costs nothing, and later writes copy only the leaves that they change.
  */
-import { assert } from '../../base/assert.ts'
+import { invariant } from '../../base/assert.ts'
 import {
   type EngineStats,
   type Entry,
@@ -96,7 +96,7 @@ class MemoryEngine implements KeyValueEngine {
       get: key => this.#find(leaves, key),
       scan: (range, options) => this.#scan(leaves, range, options),
       release: () => {
-        assert(!released, 'a snapshot is released once')
+        invariant(!released, 'a snapshot is released once')
         released = true
         this.#openSnapshots--
       },
@@ -126,7 +126,7 @@ class MemoryEngine implements KeyValueEngine {
   }
 
   #requireOpen(): void {
-    assert(!this.#closed, 'a closed engine is not used')
+    invariant(!this.#closed, 'a closed engine is not used')
   }
 
   #find(leaves: readonly Leaf[], key: Buffer): Buffer | undefined {

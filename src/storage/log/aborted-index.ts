@@ -9,7 +9,7 @@
  * have an index, with a checksum. An index is read when a consumer first needs it. If the file does not match
  * the checkpoint, the index is rebuilt from the batches (`recovery/restored-aborted.ts`).
  */
-import { assert } from '../../base/assert.ts'
+import { invariant } from '../../base/assert.ts'
 import { isPromise } from '../../base/built-ins.ts'
 import { crc32c } from '../../base/crc32c.ts'
 import { CorruptionError, readIfExists, removeIfExists, replaceFile } from '../../base/disk.ts'
@@ -142,7 +142,7 @@ export class AbortedIndex {
       if (!transaction.isAborted) continue
       const { baseOffset } = segments.findLast(one => one.baseOffset <= transaction.lastOffset)!
       const part = this.#partOf(baseOffset)
-      assert(part.transactions, `the index of segment ${baseOffset} is open`)
+      invariant(part.transactions, `the index of segment ${baseOffset} is open`)
       part.transactions.append(transaction)
       part.isWritten = false
     }

@@ -9,7 +9,7 @@
  * segment read whole blocks of 64 KiB, and check them. It also says where the segment ends, so that a missing
  * successor does not look like a gap. `docs/formats/guard.md` describes the bytes.
  */
-import { assert } from '../../base/assert.ts'
+import { invariant } from '../../base/assert.ts'
 import { crc32c } from '../../base/crc32c.ts'
 import { CorruptionError } from '../../base/disk.ts'
 import { readInt64, writeInt64 } from '../int64.ts'
@@ -140,7 +140,7 @@ export class Guard {
    * `bytes` extends beyond the end of the segment, this counts as damage too.
    */
   findDamage(position: number, bytes: Buffer): number | undefined {
-    assert(position >= 0, `not a position: ${position}`)
+    invariant(position >= 0, `not a position: ${position}`)
     const end = position + bytes.length
     for (let block = Math.ceil(position / this.#blockBytes); block < this.blockCount; block++) {
       const start = block * this.#blockBytes

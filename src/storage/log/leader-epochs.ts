@@ -8,7 +8,7 @@
  * The file is written at each checkpoint, and before old segments are removed. After a crash, recovery reads
  * the later batches, and adds the epochs that began after the last checkpoint.
  */
-import { assert } from '../../base/assert.ts'
+import { invariant } from '../../base/assert.ts'
 import { partitionPoint } from '../../base/collections/sorted-set.ts'
 import { CorruptionError } from '../../base/disk.ts'
 import { formatCheckpoint, parseCheckpoint, parseWhole } from './checkpoint-file.ts'
@@ -77,7 +77,10 @@ export class LeaderEpochs {
   assign(epoch: number, startOffset: number): boolean {
     const latest = this.#starts.at(-1)
     if (latest && latest.epoch === epoch && startOffset >= latest.startOffset) return false
-    assert(epoch >= 0 && epoch <= EPOCH_MAX && startOffset >= 0, `not an epoch: ${epoch} at ${startOffset}`)
+    invariant(
+      epoch >= 0 && epoch <= EPOCH_MAX && startOffset >= 0,
+      `not an epoch: ${epoch} at ${startOffset}`,
+    )
     // An older epoch stays where it began, even when the record comes after the line of a newer, empty one.
     const isChanged = this.#dropWhile(start => start.startOffset >= startOffset || start.epoch > epoch)
     if (this.latestEpoch === epoch) return isChanged

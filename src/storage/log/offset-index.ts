@@ -13,7 +13,7 @@
  * In memory, the entries have the same bytes as in the file. If the index is damaged or missing, it is
  * rebuilt from the log.
  */
-import { assert } from '../../base/assert.ts'
+import { invariant } from '../../base/assert.ts'
 import { CorruptionError } from '../../base/disk.ts'
 import { requireSegmentName } from './segment-names.ts'
 
@@ -145,11 +145,11 @@ export class OffsetIndex {
   /** Adds an entry for a batch: the batch's last offset, and the position of its first byte. */
   append(lastOffset: number, position: number): void {
     const relative = lastOffset - this.baseOffset
-    assert(
+    invariant(
       lastOffset > this.lastOffset && relative <= INT32_MAX,
       `index offset ${lastOffset} is out of order`,
     )
-    assert(position > 0 && position <= INT32_MAX, `index position ${position} is out of range`)
+    invariant(position > 0 && position <= INT32_MAX, `index position ${position} is out of range`)
     this.#bytes = withRoomFor(this.#bytes, this.#length, ENTRY_BYTES, FIRST_CAPACITY)
     this.#bytes.writeInt32BE(relative, this.#length)
     this.#bytes.writeInt32BE(position, this.#length + 4)

@@ -20,7 +20,7 @@
  * `LogWriter` writes the appends, and `truncation` removes them. The owner of the log decides what is
  * committed. For a log without other replicas, that is everything that has landed.
  */
-import { assert } from '../../base/assert.ts'
+import { invariant } from '../../base/assert.ts'
 import type { BufferRef } from '../../base/buffer-pool.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { Inflater } from '../../protocol/inflater.ts'
@@ -294,7 +294,7 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
    * appended later belong to this epoch.
    */
   beginTerm(epoch: number, startOffset = this.#endOffset): void {
-    assert(epoch > this.term, `epoch ${epoch} follows ${this.term}`)
+    invariant(epoch > this.term, `epoch ${epoch} follows ${this.term}`)
     this.epochs.assign(epoch, startOffset)
   }
 
@@ -318,7 +318,7 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
    * records before it from the leader's log, the caller fills the gap first.
    */
   appendCopy(batch: Buffer, ref: BufferRef | null): void {
-    assert(baseOffsetOf(batch, 0) === this.#endOffset, 'a copied batch continues the log')
+    invariant(baseOffsetOf(batch, 0) === this.#endOffset, 'a copied batch continues the log')
     this.#add(batch, leaderEpochOf(batch, 0), ref)
   }
 
@@ -422,7 +422,7 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
    * caller appends nothing until then.
    */
   async truncateTo(endOffset: number): Promise<void> {
-    assert(
+    invariant(
       endOffset >= this.committedEnd,
       `${this.folder} is committed up to ${this.committedEnd}, and cannot end at ${endOffset}`,
     )
@@ -739,7 +739,7 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
    * Removes segments from the beginning of the log, in memory only, and prepares the removal of their files.
    */
   async forgetSegments(gone: readonly Segment[]): Promise<void> {
-    assert(gone.at(-1) === this.#segments[gone.length - 1], 'the oldest segments are removed first')
+    invariant(gone.at(-1) === this.#segments[gone.length - 1], 'the oldest segments are removed first')
     this.#segments.splice(0, gone.length)
     this.aborted.dropBelow(this.#segments[0]!.baseOffset)
     this.#writer.tail.dropBelow(this.#segments[0]!.baseOffset)

@@ -5,7 +5,7 @@
  * The file has two lines. The first is `version: 0`. The second is `topic_id: `, followed by the id in
  * base64url without padding. Kafka writes no newline at the end.
  */
-import { assert } from '../../base/assert.ts'
+import { invariant } from '../../base/assert.ts'
 import { CorruptionError, type Disk, readIfExists, replaceFile } from '../../base/disk.ts'
 import { UnknownVersionError } from '../sealed-file.ts'
 import { parseWhole } from './checkpoint-file.ts'
@@ -16,7 +16,7 @@ const TOPIC_ID_BYTES = 16
 
 /** Returns the content of the file for a topic id. The id must have 16 bytes that are not all zero. */
 export function formatPartitionMetadata(topicId: Buffer): Buffer {
-  assert(isTopicId(topicId), 'a topic id is 16 bytes, not all zero')
+  invariant(isTopicId(topicId), 'a topic id is 16 bytes, not all zero')
   return Buffer.from(`version: ${VERSION}\ntopic_id: ${topicId.toString('base64url')}`)
 }
 

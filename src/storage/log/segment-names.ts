@@ -6,7 +6,7 @@
  * this name would exceed 255 bytes, the topic in it is shortened. A segment's files are named after its base
  * offset, in 20 digits. Files that are being created or removed have a second suffix.
  */
-import { assert } from '../../base/assert.ts'
+import { invariant } from '../../base/assert.ts'
 
 export const SEGMENT_SUFFIXES = [
   '.log',
@@ -68,7 +68,7 @@ export function segmentName(
   suffix: SegmentSuffix,
   stage: SegmentStage | '' = '',
 ): string {
-  assert(Number.isSafeInteger(baseOffset) && baseOffset >= 0, `not an offset: ${baseOffset}`)
+  invariant(Number.isSafeInteger(baseOffset) && baseOffset >= 0, `not an offset: ${baseOffset}`)
   return `${String(baseOffset).padStart(20, '0')}${suffix}${stage}`
 }
 
@@ -96,8 +96,8 @@ export function requireSegmentName(path: string): SegmentName {
 
 /** Returns the name of a partition's folder. */
 export function folderName(topic: string, partition: number): string {
-  assert(findTopicNameFault(topic) === undefined, `not a topic name: ${topic}`)
-  assert(
+  invariant(findTopicNameFault(topic) === undefined, `not a topic name: ${topic}`)
+  invariant(
     Number.isInteger(partition) && partition >= 0 && partition <= PARTITION_MAX,
     `not a partition: ${partition}`,
   )
@@ -106,7 +106,7 @@ export function folderName(topic: string, partition: number): string {
 
 /** Returns the new name for a folder that will be removed. `uniqueId` has 32 hexadecimal digits. */
 export function deletedFolderName(topic: string, partition: number, uniqueId: string): string {
-  assert(/^[0-9a-f]{32}$/.test(uniqueId), `not a unique id: ${uniqueId}`)
+  invariant(/^[0-9a-f]{32}$/.test(uniqueId), `not a unique id: ${uniqueId}`)
   const rest = `-${partition}.${uniqueId}-delete`
   return folderName(topic, partition).slice(0, Math.min(topic.length, NAME_LENGTH_MAX - rest.length)) + rest
 }

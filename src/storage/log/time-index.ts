@@ -12,7 +12,7 @@
  *
  * If the index is damaged or missing, it is rebuilt from the log.
  */
-import { assert } from '../../base/assert.ts'
+import { invariant } from '../../base/assert.ts'
 import { CorruptionError, type Disk, hasCode } from '../../base/disk.ts'
 import { readInt64, writeInt64 } from '../int64.ts'
 import { lengthOfEntries, withRoomFor } from './offset-index.ts'
@@ -130,7 +130,10 @@ export class TimeIndex {
   maybeAppend(maxTimestamp: number, offset: number): boolean {
     if (maxTimestamp <= this.#lastTimestamp) return false
     const relative = offset - this.baseOffset
-    assert(offset >= this.lastOffset && relative <= INT32_MAX, `time index offset ${offset} is out of order`)
+    invariant(
+      offset >= this.lastOffset && relative <= INT32_MAX,
+      `time index offset ${offset} is out of order`,
+    )
     this.#bytes = withRoomFor(this.#bytes, this.#length, ENTRY_BYTES, FIRST_CAPACITY)
     writeInt64(this.#bytes, this.#length, maxTimestamp)
     this.#bytes.writeInt32BE(relative, this.#length + 8)

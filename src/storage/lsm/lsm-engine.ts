@@ -7,7 +7,7 @@
  *   in the active memtable.
  * - A batch is appended to the log before it is added to a memtable. Both get batches in the same order.
  */
-import { assert } from '../../base/assert.ts'
+import { invariant } from '../../base/assert.ts'
 import { operationBytes, requireSizes } from '../engine/operation-sizes.ts'
 import {
   EngineFailedError,
@@ -99,7 +99,7 @@ export class LsmEngine implements KeyValueEngine {
   async write(batch: readonly Operation[], options?: { durable?: boolean }): Promise<void> {
     this.#requireWritable()
     requireSizes(batch)
-    assert(this.#log.isKept || !options?.durable, 'without a log, sync makes durable')
+    invariant(this.#log.isKept || !options?.durable, 'without a log, sync makes durable')
     const operations = batch.length
     let bytes = 0
     for (const operation of batch) bytes += operationBytes(operation)
@@ -145,7 +145,7 @@ export class LsmEngine implements KeyValueEngine {
     return {
       get: key => this.#find(key, moment),
       scan: (range, options) => this.#scan(range, options, moment),
-      release: () => assert(this.#snapshots.close(moment), 'a snapshot is released once'),
+      release: () => invariant(this.#snapshots.close(moment), 'a snapshot is released once'),
     }
   }
 
@@ -198,7 +198,7 @@ export class LsmEngine implements KeyValueEngine {
   }
 
   #requireOpen(): void {
-    assert(!this.#isClosed, 'a closed engine is not used')
+    invariant(!this.#isClosed, 'a closed engine is not used')
   }
 
   #requireWritable(): void {

@@ -5,7 +5,7 @@
  * when another memtable is full, and when a writer waits for them. After any other error the engine accepts
  * no more writes.
  */
-import { assert } from '../../base/assert.ts'
+import { invariant } from '../../base/assert.ts'
 import type { Timer } from '../../base/clock.ts'
 import { hasCode } from '../../base/disk.ts'
 import { EngineFailedError } from '../engine.ts'
@@ -71,7 +71,7 @@ export class Maintenance {
    * full.
    */
   nextProgress(): Promise<void> {
-    assert(!this.#closing.signal.aborted, 'a closed engine is not used')
+    invariant(!this.#closing.signal.aborted, 'a closed engine is not used')
     if (this.#failure) return Promise.reject(this.#failure)
     const waiter = Promise.withResolvers<void>()
     this.#waiters.push(waiter)

@@ -7,7 +7,7 @@
  * - A draft deletes nothing. It lists what it no longer needs as dropped.
  * - Only the pages that an edit touches are read and written again.
  */
-import { assert } from '../../base/assert.ts'
+import { invariant } from '../../base/assert.ts'
 import { crc32c } from '../../base/crc32c.ts'
 import type { Archive } from './archive.ts'
 import {
@@ -92,7 +92,7 @@ export class Draft {
       oldestPartMs: retainedFromMs,
       indexCrc: crc32c(index, 0, index.length),
     }
-    assert(!this.#written.has(startOffset), `${pieceName(piece)} would be overwritten, and then deleted`)
+    invariant(!this.#written.has(startOffset), `${pieceName(piece)} would be overwritten, and then deleted`)
     this.#written.add(startOffset)
     await this.archive.put(pieceName(piece), parts)
     await this.archive.put(indexName(piece), [index])
@@ -112,7 +112,10 @@ export class Draft {
     await this.#splitPageAt(endOffset)
     const from = this.#spans.findIndex(span => span.startOffset === startOffset)
     const last = this.#spans.findIndex(span => span.endOffset === endOffset)
-    assert(from >= 0 && last >= from, `no whole pieces cover the offsets from ${startOffset} to ${endOffset}`)
+    invariant(
+      from >= 0 && last >= from,
+      `no whole pieces cover the offsets from ${startOffset} to ${endOffset}`,
+    )
     for (const span of this.#spans.splice(from, last + 1 - from, ...pieces)) this.#drop(span)
   }
 

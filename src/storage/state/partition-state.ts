@@ -15,7 +15,7 @@
  *
  * Invariant: the state and the applied offset change in one atomic batch, so no record is applied twice.
  */
-import { AssertionError } from '../../base/assert.ts'
+import { InvariantError } from '../../base/assert.ts'
 import { ownCopyOf } from '../../base/buffer-pool.ts'
 import { isPromise } from '../../base/built-ins.ts'
 import { hasCode } from '../../base/disk.ts'
@@ -195,7 +195,7 @@ export class PartitionState {
     const isHarmless =
       hasCode(error, 'ENOSPC') ||
       (error as Error).name === 'RangeError' ||
-      error instanceof AssertionError ||
+      error instanceof InvariantError ||
       error instanceof KafkaError
     if (!isHarmless) this.#onBroken(error as Error)
     throw error

@@ -10,6 +10,7 @@ import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { freeNow } from '../../buffer-pool.ts'
 import { type Clock, TurnBudget } from '../../clock.ts'
+import { runGuarded } from '../../connection-fault.ts'
 import {
   HTTP1_CONNECTIONS_MAX,
   type Http1Limits,
@@ -35,6 +36,7 @@ import {
 import { STALL_CHECK_MS, StallWatch } from '../../stall-watch.ts'
 import { TurnQueue } from '../../turn-queue.ts'
 import { NodeClock } from '../node-clock.ts'
+import { faultHandlerOf, guardEmitter } from '../socket-guard.ts'
 import { afterTick } from '../time/real-time.ts'
 import { certificateSubjectOf } from '../tls-acceptor.ts'
 import { type Http1Bodies, Http1Body } from './http1-body.ts'
@@ -104,7 +106,10 @@ export class Http1Server {
 
   /** Serves a connection. Some of its bytes may have been read and put back. */
   accept(socket: Socket): void {
-    if (this.#pieces.isFlooded) return void this.#pieces.later(() => socket.destroyed || this.accept(socket))
+    if (this.#pieces.isFlooded)
+      return void this.#pieces.later(
+        () => socket.destroyed || runGuarded(() => this.accept(socket), faultHandlerOf(socket)),
+      )
     const address = socket.remoteAddress
     const own = this.#byAddress.get(address) ?? new Set()
     if (this.#connections >= this.connectionsMax && !this.#makeRoom(own.size)) return void socket.destroy()
@@ -140,15 +145,26 @@ export class Http1Server {
       connectionsCheckingInterval: Math.ceil(requestMs / 2),
     })
     const begin = (isAsking: boolean) => (request: IncomingMessage, response: ServerResponse) => {
+      // Node's parser reads from the socket's handle, and so passes by the guard of the socket.
+      const onFault = faultHandlerOf(request.socket)
+      guardEmitter(request, onFault)
+      guardEmitter(response, onFault)
+      try {
+        start(request, response, isAsking)?.catch(onFault)
+      } catch (error) {
+        onFault(error)
+      }
+    }
+    const start = (request: IncomingMessage, response: ServerResponse, isAsking: boolean) => {
       const { socket } = request
-      if (this.#lastRequests.get(socket)?.isAnswered === false) return this.#pieces.disconnect(socket)
+      if (this.#lastRequests.get(socket)?.isAnswered === false) return void this.#pieces.disconnect(socket)
       if ('transfer-encoding' in request.headers) this.#pieces.watch(request)
       const last = { url: request.url ?? '', isAnswered: false }
       this.#lastRequests.set(socket, last)
       response.once('finish', () => {
         last.isAnswered = true
       })
-      void this.#serve(request, response, new Http1Body(request, response, this.#bodies, isAsking))
+      return this.#serve(request, response, new Http1Body(request, response, this.#bodies, isAsking))
     }
     server.on('request', begin(false)).on('checkContinue', begin(true)).setTimeout(stalledMs)
     // Node would answer any other `Expect` with 417, even an empty one. S3 ignores it.
@@ -211,7 +227,7 @@ export class Http1Server {
     if (reply.bytes) {
       if (typeof answer.body === 'function') {
         gone.abort()
-        void stream()
+        stream().catch(faultHandlerOf(socket))
       }
       return this.#sendWhole(response, reply, reply.bytes, received)
     }

@@ -13,6 +13,7 @@ import { admitSocket } from '../admitted-socket.ts'
 import { bindAddressOf } from '../name-cache.ts'
 import { NodeClock } from '../node-clock.ts'
 import { NodeNetwork } from '../node-network.ts'
+import { faultHandlerOf, guardAccept } from '../socket-guard.ts'
 import { TlsAcceptor } from '../tls-acceptor.ts'
 import { Evictions } from './evictions.ts'
 import { Http1Server, type Http1ServerLimits } from './http1-server.ts'
@@ -55,34 +56,36 @@ export class NodeHttpServer implements HttpServer {
       })
       socket.on('error', () => {}) // the client has gone
       try {
-        const isHttp2 = await startsWithHttp2(socket, this.#silenceMs)
+        const isHttp2 = await startsWithHttp2(socket, this.#silenceMs).catch(() => undefined)
+        if (isHttp2 === undefined) return void socket.destroy()
         if (!isHttp2 || !http2) return http1.accept(socket)
         opening ??= openHttp2(http2, handler, this.#limits.clock).catch(error => {
           opening = undefined // the next client tries again
           throw error
         })
-        const opened = await opening
+        const opened = await opening.catch(() => undefined)
+        if (!opened) return void socket.destroy()
         grpc = opened
         if (socket.destroyed) return // the client has gone while the procedures were opening
         network.adopt(socket, connection => {
+          const events = opened.accept(connection)
           // The connection now has another socket, and goes on when this one closes.
           isAdopted = true
-          const events = opened.accept(connection)
           const close = () => {
             leave()
             events.close()
           }
           return { ...events, close }
         })
-      } catch {
-        socket.destroy()
+      } catch (error) {
+        faultHandlerOf(socket)(error)
       }
     }
     const acceptor = tls && new TlsAcceptor(tls, http2 ? PROTOCOLS : ['http/1.1'])
     const begin = admission(options, http1, acceptor, accept)
     const server = createServer(
       { noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS },
-      begin,
+      guardAccept(begin, options.failed),
     )
     // Without HTTP/2, the limit also holds for clients that have not shown their protocol yet.
     if (!http2 && !evicts) server.maxConnections = http1.connectionsMax

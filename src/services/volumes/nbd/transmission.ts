@@ -82,10 +82,12 @@ export class Transmission {
         throw error
       }
       await client.turn()
-      void this.#serve(request, memory.buffer).finally(() => {
-        memory.release()
-        this.#running.release()
-      })
+      this.#serve(request, memory.buffer)
+        .finally(() => {
+          memory.release()
+          this.#running.release()
+        })
+        .catch(error => client.fail(error))
     }
   }
 

@@ -14,7 +14,7 @@
  * word by word, so that no object is allocated for a key.
  */
 import type * as Crypto from 'node:crypto'
-import { assert } from '../../../base/assert.ts'
+import { invariant } from '../../../base/assert.ts'
 import { COSTLY_STEP_RECORDS, type Inflater } from '../../../protocol/inflater.ts'
 import type { OpenBatch } from '../../../protocol/record.ts'
 import { isControl, lastOffsetOf } from '../../../protocol/record-batch.ts'
@@ -52,7 +52,7 @@ export class CleanerKeys {
    * false if there is no room for another key.
    */
   put(key: Buffer, offset: number): boolean {
-    assert(offset > this.latestOffset, `offset ${offset} comes after ${this.latestOffset}`)
+    invariant(offset > this.latestOffset, `offset ${offset} comes after ${this.latestOffset}`)
     const hash = hashOf(key)
     let slot = this.#slotOf(hash, 0)
     if (this.#offsets[slot] === NO_OFFSET) {

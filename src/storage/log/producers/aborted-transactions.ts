@@ -9,7 +9,7 @@
  * A segment without aborted transactions has no such file. `aborted-index.ts` keeps the indexes of all
  * segments of a log, and rebuilds them.
  */
-import { assert } from '../../../base/assert.ts'
+import { invariant } from '../../../base/assert.ts'
 import { partitionPoint } from '../../../base/collections/sorted-set.ts'
 import { CorruptionError } from '../../../base/disk.ts'
 import { readInt64, writeInt64 } from '../../int64.ts'
@@ -77,7 +77,7 @@ export class AbortedTransactions {
 
   append(entry: AbortedTransaction): void {
     const last = this.#entries.at(-1)
-    assert(!last || entry.lastOffset > last.lastOffset, `marker ${entry.lastOffset} is out of order`)
+    invariant(!last || entry.lastOffset > last.lastOffset, `marker ${entry.lastOffset} is out of order`)
     this.#entries.push(entry)
   }
 

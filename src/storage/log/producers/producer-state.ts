@@ -13,7 +13,7 @@
  * - `#latest` has the newest revision of each producer. The producer that has not written for the longest
  *   time comes first.
  */
-import { assert } from '../../../base/assert.ts'
+import { invariant } from '../../../base/assert.ts'
 import type { AgeOf } from '../../../base/retention-clock.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import {
@@ -127,7 +127,7 @@ export class ProducerState implements ProducerHolder {
     this.#committedOffset = offset
     const open: ProducerEntry[] = []
     for (const entry of entries) {
-      assert(entry.lastOffset < offset, `producer ${entry.producerId} is beyond ${offset}`)
+      invariant(entry.lastOffset < offset, `producer ${entry.producerId} is beyond ${offset}`)
       const revision = { ...entry, marker: undefined, previous: undefined }
       this.#latest.set(entry.producerId, revision)
       this.#limit.enter(this)
@@ -235,7 +235,7 @@ export class ProducerState implements ProducerHolder {
   append(batch: Buffer, at: number): void {
     const baseOffset = baseOffsetOf(batch, at)
     const offset = lastOffsetOf(batch, at)
-    assert(baseOffset >= this.#committedOffset, 'a batch begins below the commit offset')
+    invariant(baseOffset >= this.#committedOffset, 'a batch begins below the commit offset')
     const producerId = producerIdOf(batch, at)
     if (producerId < 0) return
     const producerEpoch = producerEpochOf(batch, at)
@@ -300,7 +300,7 @@ export class ProducerState implements ProducerHolder {
 
   /** Rolls back all batches from `endOffset` on. `endOffset` must not be below the commit offset. */
   truncateTo(endOffset: number): void {
-    assert(
+    invariant(
       endOffset >= this.#committedOffset,
       `truncated at ${endOffset}, below the commit offset ${this.#committedOffset}`,
     )
@@ -347,7 +347,7 @@ export class ProducerState implements ProducerHolder {
    * offset.
    */
   entriesAt(offset: number): ProducerEntry[] {
-    assert(offset >= this.#committedOffset, `the producers at ${offset} are no longer known`)
+    invariant(offset >= this.#committedOffset, `the producers at ${offset} are no longer known`)
     const entries: ProducerEntry[] = []
     for (const latest of this.#latest.values()) {
       let revision: Revision | undefined = latest

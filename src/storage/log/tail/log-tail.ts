@@ -10,7 +10,7 @@
  * - The entries are contiguous, and end with the last acknowledged append.
  * - The cache drops the oldest entry first, and only after this entry was written to its segment's file.
  */
-import { assert } from '../../../base/assert.ts'
+import { invariant } from '../../../base/assert.ts'
 import type { BufferRef } from '../../../base/buffer-pool.ts'
 import type { Flight } from '../../journal/flight.ts'
 import type { TailCache, TailEntry } from '../tail-cache.ts'
@@ -160,7 +160,7 @@ export class LogTail {
 
   /** Removes the oldest entry from this list. Called after the cache has dropped the entry. */
   dropped(entry: TailEntry): void {
-    assert(this.first === entry, 'entries leave the cache oldest first')
+    invariant(this.first === entry, 'entries leave the cache oldest first')
     this.#entries[this.#head++] = undefined as never
     this.#bytes -= entry.bytes
     if (this.#head > 64 && this.#head * 2 > this.#entries.length) {

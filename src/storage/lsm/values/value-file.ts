@@ -4,7 +4,7 @@
  * A value is in use as long as a table points to it. The value file itself does not record which values are
  * in use. A value file stays open as long as an open table points into it.
  */
-import { assert } from '../../../base/assert.ts'
+import { invariant } from '../../../base/assert.ts'
 import { ownCopyOf } from '../../../base/buffer-pool.ts'
 import { CorruptionError, type File, hasCode } from '../../../base/disk.ts'
 import { type BlockOwner, CachedBlock } from '../table/block-cache.ts'
@@ -128,7 +128,7 @@ export class ValueFiles {
   /** Returns an open value file. At least one open table must point into the file. */
   require(number: number): ValueFile {
     const file = this.#files.get(number)
-    assert(file !== undefined, 'a value file is open as long as a table points into it')
+    invariant(file !== undefined, 'a value file is open as long as a table points into it')
     return file
   }
   /** Returns a copy of a value. If the value must be read from the disk, it is also added to the cache. */

@@ -1,0 +1,127 @@
+/**
+ * Confines an exception to the connection whose handling has thrown it: the fault is reported, and the
+ * connection is closed.
+ *
+ * Invariants:
+ * - An `InvariantError` is never confined.
+ * - After a fault in its events, the owner of a connection gets no more data, but still gets `close`.
+ */
+import { InvariantError } from './assert.ts'
+import { isError } from './built-ins.ts'
+import type { Clock, Timer } from './clock.ts'
+import type { Logger } from './logger.ts'
+import type { Connection, ConnectionEvents } from './network.ts'
+import { Queue } from './queue.ts'
+
+export type OnFault = (error: unknown) => void
+
+export class ConnectionFault extends Error {
+  override name = 'ConnectionFault'
+
+  /** Returns the fault for an exception, or throws the exception again if it must stop the broker. */
+  static from(cause: unknown): ConnectionFault {
+    if (cause instanceof InvariantError) throw cause
+    return new ConnectionFault(`the connection was closed after an exception: ${cause}`, { cause })
+  }
+}
+
+/** Logs what a listener reports: a `ConnectionFault`, or why it could not accept a connection. */
+export function logListenerError(logger: Logger, error: Error): void {
+  if (error instanceof ConnectionFault) {
+    const stack = isError(error.cause) ? error.cause.stack : String(error.cause)
+    logger.limited(
+      'connection fault',
+      { event: 'unknown-error', stack },
+      'closing a connection because of a defect in the broker',
+      'error',
+    )
+  } else {
+    logger.limited(
+      'accept',
+      { event: 'accept-failed', error: error.message },
+      `a connection could not be accepted: ${error.message}`,
+    )
+  }
+}
+
+/** Closes a connection after an exception. In memory, throws it again, so that a simulation fails. */
+export function failConnection(connection: Pick<Connection, 'fail'>, error: unknown): void {
+  if (!connection.fail) throw error
+  connection.fail(error)
+}
+
+/** Returns the events that `begin` creates. What it or they throw goes to `onFault`. */
+export function guardEvents(begin: () => ConnectionEvents, onFault: OnFault): ConnectionEvents {
+  let events: ConnectionEvents | undefined
+  let hasFailed = false
+  const guard =
+    <Argument = void>(run: (argument: Argument) => unknown) =>
+    (argument?: Argument) => {
+      try {
+        run(argument!)
+      } catch (error) {
+        hasFailed = true
+        onFault(error)
+      }
+    }
+  guard(() => (events = begin()))()
+  return {
+    secured: guard(() => hasFailed || events?.secured?.()),
+    data: guard((bytes: Buffer) => hasFailed || events?.data(bytes)),
+    drain: guard(() => hasFailed || events?.drain()),
+    close: guard((reason: Error | undefined) => events?.close(reason)),
+  }
+}
+
+/**
+ * Returns a function that schedules callbacks as `schedule` does, and passes their exceptions to `onFault`.
+ * Hot path: `schedule` keeps their order, so a queue saves a closure for each.
+ */
+export function guardScheduler(
+  schedule: (run: () => void) => void,
+  onFault: OnFault,
+): (run: () => void) => void {
+  const due = new Queue<() => void>()
+  const runNext = () => runGuarded(due.shift()!, onFault)
+  return run => {
+    due.push(run)
+    schedule(runNext)
+  }
+}
+
+export function runGuarded(run: () => void, onFault: OnFault): void {
+  try {
+    run()
+  } catch (error) {
+    onFault(error)
+  }
+}
+
+/** The clock for the deferred work of one connection. */
+export class ConnectionClock implements Clock {
+  readonly soon: Clock['soon']
+  readonly #clock: Clock
+  readonly #onFault: OnFault
+
+  constructor(clock: Clock, onFault: OnFault) {
+    this.soon = guardScheduler(run => clock.soon(run), onFault)
+    this.#clock = clock
+    this.#onFault = onFault
+  }
+
+  get timers(): number {
+    return this.#clock.timers
+  }
+
+  mono(): number {
+    return this.#clock.mono()
+  }
+
+  wall(): number {
+    return this.#clock.wall()
+  }
+
+  after(delayMs: number, run: () => void, tag: string): Timer {
+    return this.#clock.after(delayMs, () => runGuarded(run, this.#onFault), tag)
+  }
+}
