@@ -1,10 +1,16 @@
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
+import { readFetched } from '../../src/client/fetched-records.ts'
+import { AcquiredReader } from '../../src/client/share/acquired-records.ts'
+import { createBroker } from '../../src/index.ts'
 import { ErrorCode } from '../../src/protocol/errors.ts'
+import { Inflater } from '../../src/protocol/inflater.ts'
 import { ListOffsets } from '../../src/protocol/messages/list-offsets.ts'
 import { Produce } from '../../src/protocol/messages/produce.ts'
 import { buildBatch } from '../../src/protocol/record.ts'
 import { batchOfHeaders, batchOfRecords, countWalkedItems } from '../support/dense-batches.ts'
 import { createTopic, fetchOnce, produce, startLiveBroker, valuesOf } from '../support/live-broker.ts'
+import { ManualClock } from '../support/manual-clock.ts'
+import { RawClient } from '../support/raw-client.ts'
 
 const MIB = 1 << 20
 
@@ -109,4 +115,47 @@ test("a batch stays readable if the topic's codec shrinks it beyond the ratio li
     buildBatch([{ value: Buffer.alloc(2 * MIB), timestamp: 1 }], { compression: 'lz4' }),
   )
   expect(await offsetAt(1)).toMatchObject({ errorCode: 0, offset: 0 })
+})
+
+test('the readers of streams and queues find the last of a million headers in steps', async () => {
+  const encodedHeaders = { count: 1e6, bytes: Buffer.alloc(2e6) }
+  const batch = buildBatch([{ encodedHeaders, headers: [{ key: 'last', value: null }] }], {
+    compression: 'zstd',
+  })
+  const limits = { headersMax: 1, inflater: new Inflater(new ManualClock()) }
+  const { result, items, itemsMax } = await countWalkedItems(async () => [
+    await Array.fromAsync(readFetched(batch, 0, [], limits)),
+    await new AcquiredReader(limits).read(batch, [{ firstOffset: 0, lastOffset: 0, deliveryCount: 1 }]),
+  ])
+  const record = { headers: [{ key: Buffer.from('last') }] }
+  expect(result).toMatchObject([[{ records: [record] }], [{ record }]])
+  expect(items).toBeGreaterThan(1.9e6)
+  expect(itemsMax).toBeLessThan(200_000)
+})
+
+test('the registry reads dense batches in _schemas in steps, and misses no record', {
+  tags: 'system',
+}, async () => {
+  await using broker = await createBroker({ host: '127.0.0.1', schemaRegistry: true })
+  const url = `${broker.schemaRegistryUrl}/config`
+  await fetch(url, {
+    method: 'PUT',
+    headers: { 'content-type': 'application/json' },
+    body: '{"compatibility":"NONE"}',
+  })
+  const client = await RawClient.connect(broker.port, '127.0.0.1')
+  onTestFinished(() => client.close())
+  const noop = { key: '{"keytype":"NOOP","magic":0}' }
+  const config = {
+    key: '{"keytype":"CONFIG","subject":null,"magic":0}',
+    value: '{"compatibilityLevel":"FULL"}',
+  }
+  const many = buildBatch(Array(110_000).fill(noop).with(100_000, config), { compression: 'zstd' })
+  const { result, itemsMax } = await countWalkedItems(async () => {
+    for (const batch of [batchOfHeaders(2e6), many])
+      expect((await produce(client, '_schemas', batch)).errorCode).toBe(0)
+    return (await fetch(url)).json()
+  })
+  expect(result).toMatchObject({ compatibilityLevel: 'FULL' })
+  expect(itemsMax).toBeLessThan(400_000)
 })
