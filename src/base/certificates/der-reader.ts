@@ -2,6 +2,7 @@
  * Reads ASN.1, the binary form of certificates and key stores (ITU-T X.690), with asn1js. Like OpenSSL and
  * Java, it accepts BER as well as DER. Throws a `DerError` for anything else.
  */
+import { createRequire } from 'node:module'
 import type * as Asn1 from 'asn1js'
 
 export class DerError extends Error {
@@ -41,7 +42,7 @@ let library: typeof Asn1 | undefined
 
 /** Loads the parser, which takes 40 ms. A test runner's own `require` could not load its ES modules. */
 export function loadAsn1(): typeof Asn1 {
-  library ??= process.getBuiltinModule('node:module').createRequire(import.meta.url)('asn1js') as typeof Asn1
+  library ??= createRequire(import.meta.url)('asn1js') as typeof Asn1
   return library
 }
 

@@ -2,7 +2,6 @@
  * Applies `connection-fault` to Node's sockets. Node calls listeners from its event loop, where an exception
  * ends the process. So the guard wraps `emit`, and covers every listener, whoever adds it.
  */
-import type { EventEmitter } from 'node:events'
 import type { Socket } from 'node:net'
 import { ConnectionFault, type OnFault, runGuarded } from '../connection-fault.ts'
 
@@ -37,7 +36,7 @@ export function faultHandlerOf(socket: Socket): OnFault {
   }
 }
 
-export function guardEmitter(emitter: EventEmitter, onFault: OnFault): void {
+export function guardEmitter(emitter: NodeJS.EventEmitter, onFault: OnFault): void {
   const { emit } = emitter
   emitter.emit = (...event) => {
     try {
