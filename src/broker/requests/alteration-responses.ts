@@ -4,10 +4,10 @@
  */
 
 import { ConfigResource } from '../../cluster/metadata/metadata.ts'
-import type { RunAs, StoredConfigs } from '../../cluster/metadata/resource-configs.ts'
+import type { StoredConfigs } from '../../cluster/metadata/resource-configs.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { Operation } from '../../security/acl.ts'
-import { ownerOf } from '../../security/authorizer.ts'
+import { ownerOf, type Principal } from '../../security/authorizer.ts'
 import type { RequestContext } from '../context.ts'
 import type { Alteration } from '../settings/alter.ts'
 import { DEAD_LETTER_COPIES, DEAD_LETTER_TOPIC } from '../settings/group-settings.ts'
@@ -73,7 +73,7 @@ function deadLetterUserOf(
   present: StoredConfigs,
   wanted: ReadonlyMap<string, string>,
   context: RequestContext,
-): RunAs | undefined {
+): Principal | undefined {
   const topic = wanted.get(DEAD_LETTER_TOPIC)
   if (!topic) return undefined
   if ([DEAD_LETTER_TOPIC, DEAD_LETTER_COPIES].every(name => wanted.get(name) === present.value.get(name))) {
@@ -85,10 +85,6 @@ function deadLetterUserOf(
       'TOPIC_AUTHORIZATION_FAILED',
       `${DEAD_LETTER_TOPIC} needs the right WRITE on the topic ${topic}`,
     )
-  const { user, clientHost: host } = context.session
-  return {
-    user,
-    host,
-    hasPassword: context.broker.cluster.metadata.credentials.credentialsOf(user) !== undefined,
-  }
+  const { user, userId, clientHost: host } = context.session
+  return { user, host, userId: userId ?? context.broker.cluster.metadata.credentials.idOf(user) }
 }

@@ -2,6 +2,7 @@ import { expect, test, vi } from 'vitest'
 import { AUTHORIZER, type Grant, grant } from '../../../test/support/console-users.ts'
 import { QueueScene } from '../../../test/support/queue-scene.ts'
 import { alterConfigs } from '../../client/admin/configs.ts'
+import { deleteUser, setCredential } from '../../client/admin/users.ts'
 import { trimPartitions } from '../../client/topics.ts'
 import { ConfigResource } from '../../cluster/metadata/metadata.ts'
 import { RecordCursor } from '../../protocol/record-cursor.ts'
@@ -237,5 +238,28 @@ test('letters that were set up without a recorded user go on after a change of a
     expect(await configureAsAnn(scene, { 'share.delivery.count.limit': 3 })).toBeUndefined()
     await scene.produce(1)
     await rejectAll(scene, 0)
+    expect(await lettersIn(scene)).toEqual([0])
+  }))
+
+test('letters stop when their user is deleted, even if a new user gets the name', () =>
+  QueueScene.play({ settings: SECURED }, async scene => {
+    const { client } = scene.cluster
+    const credential = {
+      name: 'ann',
+      mechanism: 1,
+      iterations: 4_096,
+      salt: Buffer.of(1),
+      keys: Buffer.alloc(64),
+    }
+    await scene.createTopic('dlq.jobs', [[1]], CONSENT)
+    await setCredential(client, credential)
+    await allowAnn(scene, 'WRITE TOPIC dlq.jobs', 'READ TOPIC jobs')
+    await configureAsAnn(scene, group)
+    await deleteUser(client, { name: 'ann', mechanisms: [1] })
+    await setCredential(client, credential)
+    await scene.produce(1)
+    await rejectAll(scene, 0)
+    expect(await lettersIn(scene)).toEqual([])
+    await configureAsAnn(scene, group)
     expect(await lettersIn(scene)).toEqual([0])
   }))

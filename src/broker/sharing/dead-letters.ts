@@ -161,7 +161,7 @@ export class DeadLetters {
     const asking = askingOf(this.#options, runAs)
     const fail = (problem: string) =>
       refuse(`the user ${runAs.user} ${problem}: change that, or set ${DEAD_LETTER_TOPIC} as another user`)
-    if (runAs.hasPassword && !metadata.credentials.credentialsOf(runAs.user)) fail('was deleted')
+    if (metadata.credentials.isDeleted(runAs)) fail('was deleted')
     const rights = [
       [copies ? 'READ' : 'DESCRIBE', partition.topic],
       ['WRITE', deadLetterTopic],

@@ -1,7 +1,8 @@
 /** Reads the settings with which the leader of a partition delivers records to one share group. */
-import type { RunAs, StoredConfigs } from '../../cluster/metadata/resource-configs.ts'
+import type { StoredConfigs } from '../../cluster/metadata/resource-configs.ts'
 import { IsolationLevel, type Partition } from '../../cluster/partitions/partition.ts'
 import type { DeliverySettings } from '../../coordinator/delivery/share-partition.ts'
+import type { Principal } from '../../security/authorizer.ts'
 import type { SettingsReader } from '../settings/broker-settings.ts'
 import { DEAD_LETTER_COPIES, DEAD_LETTER_TOPIC, groupDefaultText } from '../settings/group-settings.ts'
 
@@ -14,7 +15,7 @@ export interface QueueSettings extends DeliverySettings {
   /**
    * The user whose rights the dead letters need. Undefined if an import or an earlier build has set them up.
    */
-  readonly runAs: RunAs | undefined
+  readonly runAs: Principal | undefined
 }
 
 /** `own` has the settings that were set for the group. */

@@ -228,7 +228,10 @@ export function decodeChange(key: Buffer, value: Buffer | null): MetadataChange 
       if (!content) return { type: 'config', resourceType, resourceName, value: null }
       const { configs, owner, runAs } = decode(ConfigMetadataValue, VERSION, content)
       const values = new Map(configs.map(config => [config.name, config.value]))
-      const authorship = { ...(owner !== null && { owner }), ...(runAs && { runAs }) }
+      const authorship = {
+        ...(owner !== null && { owner }),
+        ...(runAs && { runAs: { ...runAs, userId: runAs.userId ?? undefined } }),
+      }
       return { type: 'config', resourceType, resourceName, value: values, ...authorship }
     }
     case MetadataRecordType.PRODUCER_IDS: {

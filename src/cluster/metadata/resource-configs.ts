@@ -9,12 +9,7 @@ export interface Authorship {
   /** The user who has changed the settings last. They count towards that user's share of the memory. */
   readonly owner?: Owner
   /** The user with whose rights the broker writes a group's dead letters. */
-  readonly runAs?: RunAs | undefined
-}
-
-export interface RunAs extends Principal {
-  /** Whether the cluster stored the user's password. Only then can it tell that the user was deleted. */
-  readonly hasPassword: boolean
+  readonly runAs?: Principal | undefined
 }
 
 export interface StoredConfigs extends Authorship {

@@ -189,7 +189,10 @@ export const ConfigMetadataValue = message('ConfigMetadataValue', {
   fields: {
     configs: arrayOf({ name: string, value: string }),
     owner: string.nullable().default(null).tagged(0),
-    runAs: struct({ user: string, host: string, hasPassword: bool }).nullable().default(null).tagged(1),
+    runAs: struct({ user: string, host: string, userId: string.nullable().default(null) })
+      .nullable()
+      .default(null)
+      .tagged(1),
   },
 })
 

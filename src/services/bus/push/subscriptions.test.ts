@@ -295,6 +295,7 @@ test('has the rights of its user, lends them to nobody, and pauses without them'
         state: 'paused',
         reason: 'the user bob can no longer log in',
       })
+      expect((await scene.post('resume')).status).toBe(409)
       expect(accepted).toEqual(['waits'])
     },
     { users },
