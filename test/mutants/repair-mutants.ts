@@ -57,8 +57,8 @@ export const repairMutants: readonly Mutant[] = [
   {
     breaks: 'a late marker ends the next transaction',
     file: 'src/broker/transactions/participants.ts',
-    text: 'end, leaderEpochs[i])',
-    instead: 'end)',
+    text: 'index), end, leaderEpoch)',
+    instead: 'index), end)',
   },
   {
     breaks: 'a backup has the ends of a follower that lags',

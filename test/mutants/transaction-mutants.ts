@@ -48,8 +48,8 @@ export const transactionMutants: readonly Mutant[] = [
   {
     breaks: 'a marker counts in any leader epoch',
     file: 'src/broker/transactions/participants.ts',
-    text: 'end, leaderEpochs[i])',
-    instead: 'end)',
+    text: 'index), end, leaderEpoch)',
+    instead: 'index), end)',
   },
   {
     breaks: 'a leader aborts the transaction that has begun since it asked the coordinators',

@@ -1,50 +1,77 @@
 /** AlterUserScramCredentials: sets and deletes the passwords of users. They can log in with them at once. */
-import { alterCredentials } from '../../cluster/controller/credential-alteration.ts'
+
+import {
+  alterCredentials,
+  type CredentialAlterations,
+} from '../../cluster/controller/credential-alteration.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { AlterUserScramCredentials } from '../../protocol/messages/alter-user-scram-credentials.ts'
 import { Operation } from '../../security/acl.ts'
+import type { RequestContext } from '../context.ts'
 import { ANONYMOUS } from '../context.ts'
 import { mayAlterCluster, requireClusterRight } from '../requests/access.ts'
 import { handler } from '../requests/handler.ts'
+import { budgetOf } from '../requests/metered-request.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
 export const alterUserScramCredentials = handler(AlterUserScramCredentials, {
   versions: [0, 0],
   isForController: (_, context) => mayAlterCluster(context),
   notes: 'A deleted user loses its open connections with their next request.',
-  async handle(request, { broker, session }) {
-    const { cluster, random, logger } = broker
-    try {
-      // The response has an error for each user, and no place for one about the whole request.
-      requireClusterRight({ broker, session }, Operation.ALTER)
-      // Without access rules, a stranger could make himself `root` of the key-value store.
-      const { isEnabled } = cluster.metadata.storeAccess
-      if (isEnabled && !broker.authorizer && session.user === ANONYMOUS && !session.isInternal)
-        throw new KafkaError(
-          'CLUSTER_AUTHORIZATION_FAILED',
-          'the key-value store has logins, so log in first',
-        )
-      const altered = await cluster.admin.changeAccess(() => {
-        const { credentials } = cluster.metadata
-        // A request that has waited behind its user's deletion must not undo it.
-        if (credentials.isDeleted(session)) throw new KafkaError('CLUSTER_AUTHORIZATION_FAILED')
-        return alterCredentials(credentials, request, random)
-      })
-      for (const { user } of altered.filter(({ error }) => !error)) {
-        const fields = { event: 'user-changed', user, by: session.user, client: session.clientHost }
-        logger.info(fields, 'the password of a user was set or deleted')
-      }
-      return {
-        results: altered.map(({ user, error }) => ({
-          user,
-          errorCode: error?.code ?? 0,
-          errorMessage: error?.message ?? null,
-        })),
-      }
-    } catch (error) {
-      const users = new Set([...request.deletions, ...request.upsertions].map(({ name }) => name))
-      const outcome = wireErrorOf(error, broker)
-      return { results: Array.from(users, user => ({ user, ...outcome })) }
+  async handle(request, context) {
+    const results = []
+    for (const part of partsOf(request)) {
+      results.push(...(await alter(part, context)))
+      await budgetOf(context).pause()
     }
+    return { results }
   },
 })
+
+/** Each password takes two hashes and a line in the log, so a large request becomes several changes. */
+const USERS_PER_CHANGE = 200
+
+/** Splits a request. All entries of one user are in the same part. */
+function* partsOf(request: CredentialAlterations): Iterable<CredentialAlterations> {
+  const deletions = Map.groupBy(request.deletions, ({ name }) => name)
+  const upsertions = Map.groupBy(request.upsertions, ({ name }) => name)
+  const users = [...new Set([...deletions.keys(), ...upsertions.keys()])]
+  for (let at = 0; at < users.length; at += USERS_PER_CHANGE) {
+    const part = users.slice(at, at + USERS_PER_CHANGE)
+    yield {
+      deletions: part.flatMap(user => deletions.get(user) ?? []),
+      upsertions: part.flatMap(user => upsertions.get(user) ?? []),
+    }
+  }
+}
+
+async function alter(request: CredentialAlterations, { broker, session }: RequestContext) {
+  const { cluster, random, logger } = broker
+  try {
+    // The response has an error for each user, and no place for one about the whole request.
+    requireClusterRight({ broker, session }, Operation.ALTER)
+    // Without access rules, a stranger could make himself `root` of the key-value store.
+    const { isEnabled } = cluster.metadata.storeAccess
+    if (isEnabled && !broker.authorizer && session.user === ANONYMOUS && !session.isInternal)
+      throw new KafkaError('CLUSTER_AUTHORIZATION_FAILED', 'the key-value store has logins, so log in first')
+    const altered = await cluster.admin.changeAccess(() => {
+      const { credentials } = cluster.metadata
+      // A request that has waited behind its user's deletion must not undo it.
+      if (credentials.isDeleted(session)) throw new KafkaError('CLUSTER_AUTHORIZATION_FAILED')
+      return alterCredentials(credentials, request, random)
+    })
+    for (const { user } of altered.filter(({ error }) => !error)) {
+      const fields = { event: 'user-changed', user, by: session.user, client: session.clientHost }
+      logger.info(fields, 'the password of a user was set or deleted')
+    }
+    return altered.map(({ user, error }) => ({
+      user,
+      errorCode: error?.code ?? 0,
+      errorMessage: error?.message ?? null,
+    }))
+  } catch (error) {
+    const users = new Set([...request.deletions, ...request.upsertions].map(({ name }) => name))
+    const outcome = wireErrorOf(error, broker)
+    return Array.from(users, user => ({ user, ...outcome }))
+  }
+}

@@ -10,6 +10,7 @@ import {
 } from '../../protocol/messages/create-partitions.ts'
 import type { RequestContext } from '../context.ts'
 import { handler } from '../requests/handler.ts'
+import { budgetOf } from '../requests/metered-request.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
 export const createPartitions = handler(CreatePartitions, {
@@ -25,6 +26,7 @@ export const createPartitions = handler(CreatePartitions, {
     for (const topic of request.topics) {
       if (counts.get(topic.name) === 1) {
         results.push(await extend(topic, request.validateOnly, context, charge.take))
+        await budgetOf(context).pause()
       }
     }
     for (const [name, count] of counts) {

@@ -4,6 +4,7 @@
  *
  * A topic that the request names twice is not deleted, because the client has probably made a mistake.
  */
+
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { Charge } from '../../cluster/controller/controller.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
@@ -11,6 +12,7 @@ import { type DeletableTopicResult, DeleteTopics } from '../../protocol/messages
 import { ZERO_UUID } from '../../protocol/schema.ts'
 import type { RequestContext } from '../context.ts'
 import { handler } from '../requests/handler.ts'
+import { budgetOf } from '../requests/metered-request.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
 export const deleteTopics = handler(DeleteTopics, {
@@ -29,7 +31,7 @@ export const deleteTopics = handler(DeleteTopics, {
     }
     const charge = throttle.mutations(context, context.version >= STRICT_SINCE)
     const { clear, refused } = sort(wanted, cluster)
-    const deleted = await Promise.all(clear.map(topic => deleteOne(topic, context, charge.take)))
+    const deleted = await budgetOf(context).startEach(clear, topic => deleteOne(topic, context, charge.take))
     return { responses: [...refused, ...deleted], throttleTimeMs: charge.settle() }
   },
 })

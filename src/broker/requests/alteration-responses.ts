@@ -12,6 +12,7 @@ import type { RequestContext } from '../context.ts'
 import type { Alteration } from '../settings/alter.ts'
 import { DEAD_LETTER_COPIES, DEAD_LETTER_TOPIC } from '../settings/group-settings.ts'
 import { isAllowedOnTopic, isGrantedOnNamedTopic } from './access.ts'
+import { budgetOf } from './metered-request.ts'
 import { type WireError, wireErrorOf } from './wire-error.ts'
 
 export interface AlterationResponse extends WireError {
@@ -33,6 +34,7 @@ export async function alterEach(
   for (const alteration of alterations) {
     const isRepeated = counts.get(keyOf(alteration))! > 1
     answers.push(await answer(alteration, isRepeated, validateOnly, context))
+    await budgetOf(context).pause()
   }
   return answers
 }

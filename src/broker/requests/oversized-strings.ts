@@ -12,7 +12,7 @@ import type { Reader } from '../../protocol/reader.ts'
 const JOINED_LENGTH_MAX = 16 << 20
 /** V8's limit is 16,383 characters, and a key may have a prefix. */
 const LONG_LENGTH = 16_000
-const LONG_STRINGS_MAX = 128
+const LONG_STRINGS_MAX = 64
 /** The strings at the top of a request that become a part of each entry's key. */
 const OWNERS = ['groupId', 'transactionalId']
 

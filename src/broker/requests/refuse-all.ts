@@ -28,8 +28,10 @@ export function refuseAll(
   if (api.name === 'AlterUserScramCredentials') {
     // Two lists name the users. Without a result for each, a client would see no error.
     const changes = [request.deletions, request.upsertions].flat() as { name: string }[]
-    const users = new Set(changes.map(({ name }) => name))
-    return { results: Array.from(users, user => ({ user, errorCode, errorMessage })) }
+    // A set would take quadratic time for the names that `oversized-strings` refuses.
+    const users = changes.map(({ name }) => name).sort()
+    const distinct = users.filter((user, at) => user !== users[at - 1])
+    return { results: distinct.map(user => ({ user, errorCode, errorMessage })) }
   }
   // Nobody serves a part of the request. So the other lists, such as the brokers in Metadata, are empty.
   const shape = { ...shapeOf(api, version), hasOtherLists: false }

@@ -127,6 +127,7 @@ function checkPassword({
   if (name.length > LENGTH_MAX) refuse(`Username must have at most ${LENGTH_MAX} characters`)
   if (salt.length === 0 || salt.length > LENGTH_MAX) refuse(`The salt must have 1 to ${LENGTH_MAX} bytes`)
   if (!keys && saltedPassword.length === 0) refuse('The password must not be empty')
+  if (saltedPassword.length > LENGTH_MAX) refuse(`The salted password must have at most ${LENGTH_MAX} bytes`)
   const keyBytes = mechanism === ScramMechanism.SHA_256 ? 32 : 64
   if (keys && keys.length !== 2 * keyBytes) refuse(`Each key must have ${keyBytes} bytes`)
 }

@@ -9,7 +9,7 @@
  *   none.
  * - A change takes effect when it is committed, on all brokers in the same order.
  */
-import type { Clock } from '../../base/clock.ts'
+import { type Clock, nextTurn } from '../../base/clock.ts'
 import { errorCodeOf } from '../../protocol/error-code-of.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import { buildBatch, readRecords } from '../../protocol/record.ts'
@@ -23,6 +23,7 @@ import { decodeChange, encodeChange, type MetadataChange } from './metadata-reco
 export const METADATA_TOPIC_ID = Buffer.from('00000000000000000000000000000001', 'hex')
 export const METADATA_LOG: LogIdentity = { topicId: METADATA_TOPIC_ID, partition: 0, incarnation: 0 }
 const READ_BYTES = 1 << 20
+const DECIDING_MS_MAX = 4
 
 /**
  * Applies the changes of one batch, of which `place` is the last record. The returned promise resolves when
@@ -47,6 +48,8 @@ export class MetadataLog {
   /** The first offset that is not replayed yet. */
   #replayedEnd = 0
   #isReplaying = false
+  /** The time that decisions have taken since the queue of changes last yielded. */
+  #decidingMs = 0
   #own: OwnChange | undefined
   #waiting: { end: number; promise: PromiseWithResolvers<void> }[] = []
   /** Called if a committed record cannot be replayed. This broker must not continue then. */
@@ -134,10 +137,15 @@ export class MetadataLog {
    */
   async change<T>(decide: () => { changes: readonly MetadataChange[]; result: T }): Promise<T> {
     const turn = this.#last.then(async () => {
+      // Changes that are refused or only validated never wait for the disk, so thousands could share a turn.
+      if (this.#decidingMs > DECIDING_MS_MAX) {
+        this.#decidingMs = 0
+        await nextTurn(this.#clock)
+      }
       this.requireController()
       // A new controller may have committed changes of its predecessor that it has not replayed yet.
       await this.whenReplayed(this.highWatermark)
-      const { changes, result } = decide()
+      const { changes, result } = this.#timed(decide)
       const appended = changes.length > 0 ? this.#append(changes).catch(refuseAsController) : undefined
       return { result, applied: await appended }
     })
@@ -145,6 +153,15 @@ export class MetadataLog {
     const { result, applied } = await turn
     await applied?.done
     return result
+  }
+
+  #timed<T>(decide: () => T): T {
+    const beganMs = this.#clock.mono()
+    try {
+      return decide()
+    } finally {
+      this.#decidingMs += this.#clock.mono() - beganMs
+    }
   }
 
   /** Throws NOT_CONTROLLER unless this broker is the controller. */

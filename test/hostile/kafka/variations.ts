@@ -59,9 +59,11 @@ export function* hostileFramesOf(
       lengths: { [path]: 1, ...lengths },
       replace: (other, { kind }) => (other === path && kind !== 'array' ? value : undefined),
     })
-    /** Asks for everything instead of named entries, and waits for ever. */
+    /** Asks for everything instead of named entries, waits for ever, and repeats work that stores nothing. */
     const greedy = (varied: string) => (path: string, field: AnyField) => {
       if (/^(maxWaitMs|minBytes|maxBytes)$/.test(path)) return LARGEST.int32
+      if (path === 'validateOnly') return true
+      if (/\.(numPartitions|count)$/.test(path)) return 3_000
       const isOther = field.element && !`${varied}.`.startsWith(`${path}.`)
       return isOther && version >= field.nullableFrom ? null : undefined
     }
@@ -90,7 +92,7 @@ export function* hostileFramesOf(
         yield form(
           `has long strings in ${path}`,
           own.flatMap(other => [
-            long(other, 120, STRING_BYTES_MAX),
+            long(other, 60, STRING_BYTES_MAX),
             long(other, 990, 16_000),
             long(other, 990, 16_400),
           ]),
