@@ -35,9 +35,10 @@ export function generatedPages(): ReadonlyMap<string, string> {
 /** Returns the page about S3, which is written by hand but for its table of operations. */
 function s3Page(): string {
   const paths = { service: '/', bucket: '/BUCKET', object: '/BUCKET/KEY' }
-  const rows = OPERATIONS.map(({ name, method, target, subresources = [], header, right = 'depends' }) => {
+  const rows = OPERATIONS.map(({ name, method, target, subresources = [], header, right }) => {
+    const needed = right === 'filtered' ? 'DESCRIBE, for each bucket' : right === 'form' ? 'WRITE' : right
     const query = subresources.length > 0 ? `?${subresources.join('&')}` : ''
-    return `| ${name} | \`${method} ${paths[target]}${query}\`${header ? ` with \`${header}\`` : ''} | ${right} |\n`
+    return `| ${name} | \`${method} ${paths[target]}${query}\`${header ? ` with \`${header}\`` : ''} | ${needed} |\n`
   })
   const head = '| Operation | Request | Right |\n'
   const page = readFileSync(new URL('../docs/reference/s3.md', import.meta.url), 'utf8')

@@ -124,7 +124,7 @@ const errors = {
   LOGIN_FAILED: [Status.INVALID_ARGUMENT, 'etcdserver: authentication failed, invalid user ID or password'],
   LOGIN_REQUIRED: [
     Status.FAILED_PRECONDITION,
-    'clients of the key-value store must log in as long as authorizer.class.name is set, or all listeners have SASL',
+    'clients of the key-value store must log in as long as authorizer.class.name is set, or the Kafka listeners demand a login',
   ],
   ACCESS_NOT_CHANGED: [Status.FAILED_PRECONDITION, 'users and roles cannot be changed now'],
   REGION_EXISTS: [Status.FAILED_PRECONDITION, 'a region begins at this key already'],

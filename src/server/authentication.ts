@@ -5,29 +5,21 @@
  * RFC 7617). A client of a service may send a bearer token instead (RFC 6750), or show a certificate. The
  * users are those who log in to Kafka's listeners.
  */
+
 import { HttpError, type HttpRequest } from '../base/http/http.ts'
-import { canonicalIp } from '../base/ip-address.ts'
 import { CERTIFICATE_SUBJECT } from '../base/rpc.ts'
 import type { Broker } from '../broker/broker.ts'
-import { clientCertificatesOf, TRUST_SETTINGS } from '../broker/certificates/listener-tls.ts'
 import { ANONYMOUS, type BrokerContext } from '../broker/context.ts'
-import { isLoopback, type ListenerConfig } from '../broker/settings/listeners.ts'
+import { admissionOf, userOfCertificate } from '../broker/logins/admission.ts'
 import { CLUSTER_NAME, Operation, ResourceType } from '../security/acl.ts'
 import type { ScramCredential } from '../security/credentials.ts'
 import { TooManyLoginsError } from '../security/login-throttle.ts'
 import { loginOriginOf, readBasic } from '../security/password-logins.ts'
-import { PrincipalRules } from '../security/principal-rules.ts'
 import { json } from '../services/router.ts'
 import type { Caller } from '../services/service.ts'
 import type { JaasCredentials } from './jaas-credentials.ts'
 
 type Credentials = Pick<HttpRequest, 'header' | 'clientHost'>
-
-/** The settings that decide how clients log in. Before the start, `config` has both. */
-export interface LoginSettings {
-  readonly config: BrokerContext['config']
-  readonly settings: Parameters<typeof clientCertificatesOf>[0]
-}
 
 export interface Authenticator extends Pick<Broker, 'logins'> {
   readonly jaas: Pick<JaasCredentials, 'find'>
@@ -76,8 +68,7 @@ export function bearerTokenOf({ header }: Credentials): string | undefined {
 
 /**
  * Returns the principal that a client of a service would have on the Kafka listeners, so that the service
- * grants it no more rights than they do. Only the listeners count that it can reach. If they differ, the
- * stricter ones count, because the others may be on a private network. Throws an `HttpError` with status 403
+ * grants it no more rights than they do; see `broker/logins/admission`. Throws an `HttpError` with status 403
  * if HTTP cannot prove what they demand, and otherwise like `requirePassword`.
  */
 export async function authenticateAsListener(
@@ -87,14 +78,14 @@ export async function authenticateAsListener(
 ): Promise<Caller> {
   const { context, logins, jaas } = broker
   const host = request.clientHost
-  const { reachable, withPasswords, withTokens, withCertificates, isOpen } = listenersOf(host, context)
+  const { reachable, withPasswords, withTokens, withCertificates, isOpen } = admissionOf(host, context)
   if (context.config.listeners.length === 0)
     throw new HttpError(json(403, { error: 'this node is only a controller: use the address of a broker' }))
   if (reachable.length === 0)
     throw new HttpError(json(403, { error: 'the listeners serve only their own machine' }))
   if (isOpen) return { user: ANONYMOUS, host, proof: 'none' }
   if (port !== undefined && request.header('authorization') === undefined) {
-    const user = userOfCertificate(request, withCertificates, port, context)
+    const user = userOfCertificate({ subject: request.header(CERTIFICATE_SUBJECT), host, port }, context)
     if (user !== undefined) return { user, host, proof: 'certificate' }
   }
   const token = bearerTokenOf(request)
@@ -120,74 +111,14 @@ export async function authenticateAsListener(
   throw new HttpError(json(401, { error: 'log in with a valid bearer token' }, TOKEN_CHALLENGE))
 }
 
-/**
- * Returns the user whom a listener would see in a client's certificate. The port has checked the certificate,
- * so only a listener counts that trusts the same authorities.
- */
-function userOfCertificate(
-  { header }: Credentials,
-  listeners: readonly ListenerConfig[],
-  port: string,
-  { config, settings }: LoginSettings,
-): string | undefined {
-  const listener = listeners.find(({ name }) =>
-    TRUST_SETTINGS.every(setting => settings.valueFor(name, setting) === config.valueFor(port, setting)),
-  )
-  const subject = listener && header(CERTIFICATE_SUBJECT)
-  if (!listener || subject === undefined) return undefined
-  return PrincipalRules.parse(settings.valueFor(listener.name, 'ssl.principal.mapping.rules'))?.nameOf(
-    subject,
-  )
-}
-
 /** Returns whether `authenticateAsListener` could return a caller again, as far as this broker can tell. */
 export function canLogIn(
   { user, userId = '', host, proof }: Pick<Caller, 'user' | 'host'> & Partial<Caller>,
   { context, jaas }: Authenticator,
 ): boolean {
   if (proof === 'password') return !context.cluster.metadata.credentials.isDeleted({ user, userId })
-  if (proof === 'jaas') return jaas.find(user, listenersOf(host, context).withPasswords) !== undefined
-  return proof !== 'none' || listenersOf(host, context).isOpen
-}
-
-/** Returns whether `authenticateAsListener` takes no client for ANONYMOUS. */
-export function needsLogin(context: LoginSettings): boolean {
-  return [true, false].every(isLocal => !listenersFor(isLocal, context).isOpen)
-}
-
-/** Returns whether `authenticateAsListener` takes a client on another machine for ANONYMOUS. */
-export function admitsStrangers(context: LoginSettings): boolean {
-  return listenersFor(false, context).isOpen
-}
-
-/** Returns the listeners that a client at an address can reach, and how it logs in there. */
-export function listenersOf(clientHost: string, context: LoginSettings) {
-  return listenersFor(isLoopback(canonicalIp(clientHost) ?? clientHost), context)
-}
-
-/**
- * Returns the listeners that a client on this machine or on another one can reach, and how it logs in there.
- */
-function listenersFor(isLocal: boolean, { config, settings }: LoginSettings) {
-  const reachable = config.listeners.filter(listener => isLocal || !isLoopback(listener.host))
-  const hasSasl = ({ protocol }: ListenerConfig) => protocol.startsWith('SASL')
-  const needsCertificate = ({ name, protocol }: ListenerConfig) =>
-    protocol.endsWith('SSL') && clientCertificatesOf(settings, name, protocol) === 'required'
-  const taking = (isWanted: (mechanism: string) => boolean) =>
-    reachable.filter(
-      listener =>
-        hasSasl(listener) &&
-        !needsCertificate(listener) &&
-        config.valueFor(listener.name, 'sasl.enabled.mechanisms').some(isWanted),
-    )
-  return {
-    reachable,
-    withPasswords: taking(name => name !== 'OAUTHBEARER'),
-    withTokens: taking(name => name === 'OAUTHBEARER'),
-    withCertificates: reachable.filter(listener => !hasSasl(listener) && needsCertificate(listener)),
-    isOpen:
-      reachable.length > 0 && !reachable.some(listener => hasSasl(listener) || needsCertificate(listener)),
-  }
+  if (proof === 'jaas') return jaas.find(user, admissionOf(host, context).withPasswords) !== undefined
+  return proof !== 'none' || admissionOf(host, context).isOpen
 }
 
 /**

@@ -10,9 +10,9 @@
  */
 import { isError } from '../base/built-ins.ts'
 import { type Http1Limits, type HttpHandler, pathOf } from '../base/http/http.ts'
+import { admissionPolicyOf, type LoginSettings } from '../broker/logins/admission.ts'
 import type { Config } from '../broker/settings/load.ts'
 import { httpScheme } from '../services/endpoints.ts'
-import { admitsStrangers, type LoginSettings, needsLogin } from './authentication.ts'
 import { refuseCrossSite } from './cross-site.ts'
 import { bindPort, type OpenPort, type PortContext, type PortTexts } from './port.ts'
 
@@ -44,7 +44,7 @@ export function consoleModeOf(config: Config) {
 function openNoticeOf(config: Config, port: number): string {
   const text = `health and metrics on port ${port} are open to every client that can reach it, because authorizer.class.name is not set`
   const hasConsole = (consoleModeOf(config) ?? 'off') !== 'off'
-  if (!hasConsole || !admitsStrangers({ config, settings: config })) return text
+  if (!hasConsole || !admissionPolicyOf({ config, settings: config }).remote.isOpen) return text
   return `${text}. So is the console, with all records, because the listeners ask for no login: ${CONSOLE_MODE}=off closes it`
 }
 
@@ -62,7 +62,7 @@ export function openHealthPort(
   const endpoints = port < 0 ? [] : [{ scheme: httpScheme(config), host, port }]
   const guarded = refuseCrossSite(routes, {
     hostNames,
-    needsLogin: async () => needsLogin(running() ?? { config, settings: config }),
+    needsLogin: async () => admissionPolicyOf(running() ?? { config, settings: config }).needsLogin,
     isMonitoringPath,
     pagePath: '/',
   })

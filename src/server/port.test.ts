@@ -121,12 +121,10 @@ test('a port that the user has chosen must be free', async () => {
   ).rejects.toThrow(/^cannot listen on loggerhead\.kv\.listeners=http:\/\/203\.0\.113\.1:1 .*EADDRNOTAVAIL/)
 })
 
-test('in a container, the default is every address, and the log says that the store is open', async () => {
-  const container = { 'loggerhead.container': true }
-  const { server, lines } = await open(container)
+test('on every address, the log says that the store is open', async () => {
+  const { server, lines } = await open({ [SETTING]: 'http://:2379' })
   expect(server.addresses).toEqual([{ host: '', port: 2379 }])
   expect(lines).toEqual([expect.stringMatching(/^kv-open: .*port 2379 is open to every client/)])
-  expect((await open(container, { '': 'EADDRINUSE' })).server.addresses).toEqual([])
 })
 
 test('a store that is open to the network refuses pages of other sites, too', async () => {

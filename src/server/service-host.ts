@@ -5,7 +5,8 @@ import type { Blobs } from '../broker/blobs/blobs.ts'
 import type { Broker } from '../broker/broker.ts'
 import type { StateMachine } from '../broker/internal-topics/internal-topic.ts'
 import { leaderLogOf } from '../broker/leader-log.ts'
-import { findAccessKey, isProtected } from '../broker/logins/access-keys.ts'
+import { findAccessKey } from '../broker/logins/access-keys.ts'
+import { admissionOf, admissionPolicyOf } from '../broker/logins/admission.ts'
 import { askingOf, isAllowed, isGranted, isGrantedByRules } from '../broker/requests/access.ts'
 import { SERVICE_LISTENER } from '../broker/settings/listeners.ts'
 import { PeerMethod } from '../cluster/links/peer-methods.ts'
@@ -22,7 +23,7 @@ import type {
   ServiceHost,
   ServiceTopic,
 } from '../services/service.ts'
-import { authenticateAsListener, canLogIn, listenersOf, needsLogin } from './authentication.ts'
+import { authenticateAsListener, canLogIn } from './authentication.ts'
 import { consoleModeOf } from './health-port.ts'
 import { JaasCredentials } from './jaas-credentials.ts'
 import { sessionsOf } from './sessions.ts'
@@ -67,7 +68,7 @@ export function serviceHostOf(
     userIdOf: user => context.cluster.metadata.credentials.idOf(user),
     sessions: sessionsOf(name, authenticator),
     get needsLogin() {
-      return needsLogin(context)
+      return admissionPolicyOf(context).needsLogin
     },
     isHttpPortReadOnly: consoleModeOf(context.config) === 'read-only',
     ...rightsOf(broker),
@@ -119,11 +120,11 @@ function rightsOf({ context }: Broker): Pick<ServiceHost, Rights> {
     authorizeBlobLog: (principal, ...rest) =>
       !credentials.isDeleted(principal) && isGrantedByRules(askingOf(context, principal), ...rest),
     accessKeys: {
-      areNeeded: () => context.cluster.metadata.accessKeys.size > 0 || isProtected(context),
-      areFree: () => !isProtected(context),
+      areNeeded: () => context.cluster.metadata.accessKeys.size > 0 || admissionPolicyOf(context).isProtected,
+      areFree: () => !admissionPolicyOf(context).isProtected,
       find: accessKeyId => findAccessKey(context, accessKeyId),
     },
-    hasListenerFor: clientHost => listenersOf(clientHost, context).reachable.length > 0,
+    hasListenerFor: clientHost => admissionOf(clientHost, context).reachable.length > 0,
   }
 }
 

@@ -7,8 +7,10 @@
  *
  * Invariant: a token counts only where its password would count now.
  */
+
 import { HttpError } from '../base/http/http.ts'
 import { ANONYMOUS, type BrokerContext } from '../broker/context.ts'
+import { admissionOf } from '../broker/logins/admission.ts'
 import type { Principal } from '../security/authorizer.ts'
 import { findCredential } from '../security/password-logins.ts'
 import { readLogin } from '../security/signed-login.ts'
@@ -18,7 +20,6 @@ import {
   type Authenticator,
   authenticateAsListener,
   bearerTokenOf,
-  listenersOf,
   requirePassword,
 } from './authentication.ts'
 
@@ -28,7 +29,7 @@ export function sessionsOf(service: string, broker: Authenticator & { context: B
   const purpose = `session of the service ${service}`
 
   async function accountOf(user: string, clientHost: string) {
-    const { withPasswords } = listenersOf(clientHost, context)
+    const { withPasswords } = admissionOf(clientHost, context)
     if (withPasswords.length === 0) return undefined
     const configured = await jaas.find(user, withPasswords)
     const credential = configured ?? findCredential(context.cluster.metadata.credentials, user)?.[1]
@@ -36,7 +37,7 @@ export function sessionsOf(service: string, broker: Authenticator & { context: B
   }
 
   async function ticketScope({ user, host }: Principal, subject: string, lifetimeMs: number) {
-    const { withTokens, withCertificates } = listenersOf(host, context)
+    const { withTokens, withCertificates } = admissionOf(host, context)
     const credential = (await accountOf(user, host))?.scope?.credential
     if (!credential && withTokens.length + withCertificates.length === 0) return undefined
     return { purpose: `ticket of the service ${service} ${lifetimeMs} ${subject}`, credential }
@@ -44,7 +45,7 @@ export function sessionsOf(service: string, broker: Authenticator & { context: B
 
   return {
     async issueTicket(principal, subject, lifetimeMs) {
-      if (listenersOf(principal.host, context).isOpen) return 'anonymous'
+      if (admissionOf(principal.host, context).isOpen) return 'anonymous'
       const scope = await ticketScope(principal, subject, lifetimeMs)
       if (scope && !context.cluster.metadata.credentials.isDeleted(principal))
         return `${lifetimeMs}.${await signedLogins.sign(principal.user, scope)}`
@@ -52,7 +53,7 @@ export function sessionsOf(service: string, broker: Authenticator & { context: B
     },
 
     async redeemTicket(ticket, subject, host) {
-      if (listenersOf(host, context).isOpen) return { user: ANONYMOUS, host }
+      if (admissionOf(host, context).isOpen) return { user: ANONYMOUS, host }
       const [, lifetimeMs, token = ''] = /^(\d{1,10})\.(.*)$/.exec(ticket) ?? []
       const login = readLogin(token)
       const scope = login && (await ticketScope({ user: login.user, host }, subject, Number(lifetimeMs)))
@@ -65,7 +66,7 @@ export function sessionsOf(service: string, broker: Authenticator & { context: B
     },
 
     methodsFor(clientHost) {
-      const { withPasswords, withTokens } = listenersOf(clientHost, context)
+      const { withPasswords, withTokens } = admissionOf(clientHost, context)
       return { takesPasswords: withPasswords.length > 0, takesTokens: withTokens.length > 0 }
     },
 

@@ -136,7 +136,7 @@ export const consoleMutants: readonly Mutant[] = [
   {
     breaks: 'ACLs without logins open the console to DNS rebinding',
     file: PORT,
-    text: 'needsLogin(running() ?? { config, settings: config })',
+    text: 'admissionPolicyOf(running() ?? { config, settings: config }).needsLogin',
     instead: "config.value('authorizer.class.name') !== ''",
   },
   {

@@ -45,6 +45,16 @@ export class MemoryAccounts implements Accounts {
     return [...this.access.users.keys()]
   }
 
+  needsLoginFrom(): boolean {
+    return this.needsLogin
+  }
+
+  admits(): boolean {
+    return true
+  }
+
+  userOfCertificate(): undefined {}
+
   isSuperUser(user: string): boolean {
     return this.superUsers.has(user)
   }

@@ -4,6 +4,7 @@
  * The controller decides all changes. Another broker passes them on, and answers when it has replayed the
  * outcome itself.
  */
+
 import { type Clock, pause } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Random } from '../../base/random.ts'
@@ -28,6 +29,8 @@ import type { LoginOrigin, PasswordLogins } from '../../security/password-logins
 import type { SignedLogins } from '../../security/signed-login.ts'
 import type { StoreAccess } from '../../security/store-access.ts'
 import { superUsersOf } from '../access-rules.ts'
+import { admissionOf, admissionPolicyOf, type LoginSettings, userOfCertificate } from '../logins/admission.ts'
+import { SettingsInForce } from '../settings/in-force.ts'
 import type { Config } from '../settings/load.ts'
 
 export interface StoreAccountsOptions {
@@ -51,9 +54,9 @@ const RETRY_MS = 20
 export class StoreAccounts implements Accounts {
   readonly #options: StoreAccountsOptions
   readonly tokens: LoginTokens
-  readonly needsLogin: boolean
   readonly sharesKeys: boolean
-  readonly protectsUsers: boolean
+  readonly #isPublic: boolean
+  readonly #logins: LoginSettings
   readonly #superUsers: ReadonlySet<string>
 
   constructor(options: StoreAccountsOptions) {
@@ -66,12 +69,32 @@ export class StoreAccounts implements Accounts {
       clock,
       config.value('loggerhead.kv.token.lifetime.ms'),
     )
-    const withLogins = config.listeners.filter(({ protocol }) => protocol.startsWith('SASL'))
     this.sharesKeys = !hasRules || config.value('allow.everyone.if.no.acl.found')
-    // A client that no listener would admit must not get in here.
-    this.needsLogin = !this.sharesKeys || withLogins.length === config.listeners.length
-    this.protectsUsers = hasRules || withLogins.length > 0
+    this.#isPublic = config.value('loggerhead.kv.public')
+    this.#logins = { config, settings: new SettingsInForce(config, cluster.metadata) }
     this.#superUsers = hasRules ? superUsersOf(config) : new Set()
+  }
+
+  get needsLogin(): boolean {
+    return !this.#isPublic && (!this.sharesKeys || admissionPolicyOf(this.#logins).needsLogin)
+  }
+
+  get protectsUsers(): boolean {
+    return admissionPolicyOf(this.#logins).isProtected
+  }
+
+  needsLoginFrom(host: string): boolean {
+    return !this.#isPublic && !(this.sharesKeys && admissionOf(host, this.#logins).isOpen)
+  }
+
+  admits(host: string, proof: 'none' | 'password'): boolean {
+    if (this.#isPublic && !this.protectsUsers) return true
+    const { isOpen, withPasswords } = admissionOf(host, this.#logins)
+    return isOpen || (proof === 'password' && withPasswords.length > 0)
+  }
+
+  userOfCertificate(subject: string | undefined, host: string): string | undefined {
+    return userOfCertificate({ subject, host, port: 'kv' }, this.#logins)
   }
 
   get access(): StoreAccess {
@@ -84,7 +107,9 @@ export class StoreAccounts implements Accounts {
 
   get changes(): number {
     const { credentials, logins } = this.#options.cluster.metadata
-    return this.access.changes + credentials.changes + logins.changes
+    return (
+      this.access.changes + credentials.changes + logins.changes + admissionPolicyOf(this.#logins).version
+    )
   }
 
   get userNames(): readonly string[] {

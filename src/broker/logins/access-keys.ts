@@ -6,16 +6,17 @@
  *   cluster stores its password, because only then can an administrator delete it, and its keys with it.
  * - A secret leaves the broker once, in the response that creates its key.
  */
+
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { ACCESS_KEY_TYPE, type AccessKey, secretOfKey } from '../../security/access-keys.ts'
 import { Operation } from '../../security/acl.ts'
-import { clientCertificatesOf } from '../certificates/listener-tls.ts'
 import type { BrokerContext, RequestContext } from '../context.ts'
 import { mayAlterCluster, requireClusterRight } from '../requests/access.ts'
 import { USER_TYPE } from '../requests/token-requests.ts'
 import { SERVICE_LISTENER } from '../settings/listeners.ts'
 import type { IssuedToken } from '../token-issuer.ts'
+import { admissionPolicyOf } from './admission.ts'
 
 type Caller = Pick<RequestContext, 'broker' | 'session'>
 
@@ -24,17 +25,6 @@ const KEYS_MAX = 10_000
 const USER_KEYS_MAX = 100
 const NAME_LENGTH_MAX = 1_024
 const SETTING = 'delegation.token.secret.key'
-
-/** Returns whether a listener asks for a login, or access rules are checked. */
-export function isProtected({ authorizer, config, settings }: BrokerContext): boolean {
-  // A node that is only a controller cannot tell.
-  if (authorizer !== undefined || config.listeners.length === 0) return true
-  return config.listeners.some(
-    ({ name, protocol }) =>
-      protocol.startsWith('SASL') ||
-      (protocol === 'SSL' && clientCertificatesOf(settings, name, protocol) === 'required'),
-  )
-}
 
 export function findAccessKey(broker: BrokerContext, accessKeyId: string) {
   const key = broker.cluster.metadata.accessKeys.get(accessKeyId)
@@ -116,7 +106,7 @@ function mayUseKeys({ session }: Caller): boolean {
 }
 
 function secretOf(broker: BrokerContext, accessKeyId: string, { seed }: AccessKey): string | undefined {
-  if (seed) return isProtected(broker) ? undefined : secretOfKey(accessKeyId, seed)
+  if (seed) return admissionPolicyOf(broker).isProtected ? undefined : secretOfKey(accessKeyId, seed)
   const master = broker.config.value(SETTING)
   return master ? secretOfKey(accessKeyId, Buffer.from(master)) : undefined
 }

@@ -188,6 +188,11 @@ export const loggerheadSettings = {
     min: 1_048_576,
     doc: 'Memory for the caches of the key-value store.',
   }),
+  'loggerhead.kv.public': boolean(false, {
+    doc:
+      'Lets every client that reaches loggerhead.kv.listeners use all keys until `auth enable`, even one that ' +
+      'the Kafka listeners or the ACLs would refuse. True in `loggerhead etcd`.',
+  }),
   'loggerhead.kv.quota.bytes': long(2_147_483_648, {
     doc:
       'Size of the key-value store from which it takes no more keys and leases. ' +

@@ -37,6 +37,8 @@ export function settingsOf(given: GivenFlags, storedId?: number): Setting[] {
     { ...setting('log.dirs', folderOf(given), 'data-dir'), isOneItem: true },
     setting('loggerhead.log.level', LEVELS[texts['log-level']] ?? texts['log-level'], 'log-level'),
     setting('loggerhead.kv.listeners', urls('listen-client-urls').join(','), 'listen-client-urls'),
+    // No client of Kafka can connect, so only etcd's own rules apply.
+    setting('loggerhead.kv.public', 'true', 'listen-client-urls'),
     ...progressOf(given),
     ...loginsOf(given),
     ...metricsOf(given),

@@ -7,12 +7,14 @@ import type { LoginTokens } from './login-tokens.ts'
 
 export interface Accounts {
   readonly access: StoreAccess
-  /** Grows whenever a user or a role has changed, or somebody has logged out. */
+  /** Grows whenever a user, a role or the listeners' demands have changed, or somebody has logged out. */
   readonly changes: number
   readonly tokens: LoginTokens
   /** The names of all users, also of those who were made for Kafka's clients. */
   readonly userNames: readonly string[]
-  /** Whether the broker's settings demand a login, although nobody has enabled it in the store. */
+  /**
+   * Whether the broker's settings demand a login of all clients, although nobody has enabled it in the store.
+   */
   readonly needsLogin: boolean
   /** Whether every user may use all keys, until somebody enables authentication in the store. */
   readonly sharesKeys: boolean
@@ -20,6 +22,12 @@ export interface Accounts {
   readonly hasUserSessions: boolean
   /** Whether the broker's settings protect users and roles, although keys may be open to everyone. */
   readonly protectsUsers: boolean
+  /** Like `needsLogin`, for a client at an address. */
+  needsLoginFrom(host: string): boolean
+  /** Returns whether the Kafka listeners would let in a client at an address with such a proof. */
+  admits(host: string, proof: 'none' | 'password'): boolean
+  /** Returns the user as whom the Kafka listeners would let in the holder of a certificate, if they would. */
+  userOfCertificate(subject: string | undefined, host: string): string | undefined
   /** Returns whether the rules outside the store let a user do everything. */
   isAdministrator(user: string): boolean
   /** Returns whether the broker's settings name a user who may do everything. */

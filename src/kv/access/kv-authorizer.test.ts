@@ -37,6 +37,7 @@ test.each(['has logged out', 'was deleted and created again'])(
     accounts.decide({ addUser })
     const token = (await accounts.tokens.issue('bob'))!
     const rights = await new KvAuthorizer(accounts).rightsOf(name => (name === 'token' ? token : undefined))
+    accounts.sharesKeys = true
     rights.requireLogin()
     if (event === 'has logged out') await accounts.tokens.logOut(token)
     else for (const command of [{ deleteUser: { name: 'bob' } }, { addUser }]) accounts.decide(command)

@@ -1,9 +1,11 @@
 /**
  * Finds out who a client of the store is, and what it may do.
  *
- * As long as nobody needs to log in, `isOpen` is all that a request costs.
+ * Invariants:
+ * - A client that the Kafka listeners would refuse has only the roles that its user was granted in the store.
+ * - As long as a client need not log in, `isOpenTo` is all that its request costs.
  */
-import { CERTIFICATE_SUBJECT, type RpcHeaders } from '../../base/rpc.ts'
+import { CERTIFICATE_SUBJECT, CLIENT_HOST, type RpcHeaders } from '../../base/rpc.ts'
 import { loginOriginOf } from '../../security/password-logins.ts'
 import { KvError } from '../errors.ts'
 import type { Span } from '../mvcc/keys.ts'
@@ -52,14 +54,25 @@ export class KvAuthorizer {
     this.#keyRights = new KeyRights(accounts.access)
   }
 
-  /** Whether everyone may read and write all keys. */
-  get isOpen(): boolean {
-    return !this.accounts.access.isEnabled && !this.accounts.needsLogin
+  /** Whether no client gets in without a login. */
+  get needsLogin(): boolean {
+    return this.accounts.access.isEnabled || this.accounts.needsLogin
   }
 
-  /** Whether everyone may change users and roles. */
-  get isOpenForUsers(): boolean {
-    return this.isOpen && !this.accounts.protectsUsers
+  /** Whether every user whom the Kafka listeners admit may read and write all keys. */
+  get sharesKeys(): boolean {
+    return this.accounts.sharesKeys && !this.accounts.access.isEnabled
+  }
+
+  /** Returns whether a client, given by its headers or its address, may use all keys without a login. */
+  isOpenTo(client: RpcHeaders | string): boolean {
+    const host = typeof client === 'string' ? client : hostOf(client)
+    return !this.accounts.access.isEnabled && !this.accounts.needsLoginFrom(host)
+  }
+
+  /** Returns whether a client may change users and roles without a login. They are Kafka's users too. */
+  areUsersOpenTo(headers: RpcHeaders): boolean {
+    return this.isOpenTo(headers) && !this.accounts.protectsUsers
   }
 
   /** Grows whenever a right may have changed. */
@@ -70,16 +83,29 @@ export class KvAuthorizer {
   /** Returns the rights of a client. Rejects if its login is not valid. */
   async rightsOf(headers: RpcHeaders): Promise<ClientRights> {
     const { accounts } = this
+    const host = hostOf(headers)
+    if (loginOf(headers) === undefined) {
+      const { user, isTrusted } = this.#holderOfCertificate(headers)
+      return new UserRights(user, accounts, this.#keyRights, {
+        isAdmitted: () => isTrusted || accounts.admits(host, 'none'),
+      })
+    }
     const { changes } = accounts
     // A watch outlasts the lifetime of its token, but not a logout.
     const isLoggedOut = () =>
       accounts.changes !== changes && accounts.tokens.isLoggedOut(loginOf(headers) ?? '')
-    return new UserRights(await this.userOf(headers), accounts, this.#keyRights, isLoggedOut)
+    return this.rightsOfUser(await this.userOf(headers), host, isLoggedOut)
   }
 
-  /** Returns the rights of a user, or of clients that have not logged in. */
-  rightsOfUser(user: string | undefined): ClientRights {
-    return new UserRights(user, this.accounts, this.#keyRights)
+  /** Rejects unless a client has logged in. Returns undefined if it does not have to. */
+  requireLogin(headers: RpcHeaders): Promise<void> | undefined {
+    return this.isOpenTo(headers) ? undefined : this.rightsOf(headers).then(rights => rights.requireLogin())
+  }
+
+  /** Returns the rights of a user who has logged in with a password, from an address. */
+  rightsOfUser(user: string | undefined, host: string, isLoggedOut?: () => boolean): ClientRights {
+    const isAdmitted = () => this.accounts.admits(host, 'password')
+    return new UserRights(user, this.accounts, this.#keyRights, { isAdmitted, isLoggedOut })
   }
 
   /**
@@ -88,11 +114,7 @@ export class KvAuthorizer {
    */
   async userOf(headers: RpcHeaders): Promise<string | undefined> {
     const login = loginOf(headers)
-    if (login === undefined) {
-      const name = commonNameOf(headers(CERTIFICATE_SUBJECT))
-      // `super.users` means the names of Kafka's clients, and for these the whole subject counts.
-      return name !== undefined && this.accounts.isSuperUser(name) ? undefined : name
-    }
+    if (login === undefined) return this.#holderOfCertificate(headers).user
     const isPassword = /^basic /i.test(login)
     const user = isPassword
       ? await this.accounts.userOf(login, loginOriginOf(headers))
@@ -100,18 +122,45 @@ export class KvAuthorizer {
     if (user === undefined) throw new KvError(isPassword ? 'LOGIN_FAILED' : 'INVALID_TOKEN')
     return user
   }
+
+  /**
+   * For the Kafka listeners, the whole subject counts. So a mere common name must not stand in for one of
+   * their users: a super user, or somebody with a password, such as `root`. `isTrusted` is whether they
+   * accept the certificate.
+   */
+  #holderOfCertificate(headers: RpcHeaders): { user: string | undefined; isTrusted: boolean } {
+    const { accounts } = this
+    const subject = headers(CERTIFICATE_SUBJECT)
+    const principal = accounts.userOfCertificate(subject, hostOf(headers))
+    const isTrusted = principal !== undefined
+    const name = commonNameOf(subject)
+    if (name === undefined || (isTrusted && accounts.isSuperUser(principal)))
+      return { user: principal, isTrusted }
+    const isGuarded = accounts.protectsUsers || !accounts.admits(hostOf(headers), 'none')
+    const isTaken = accounts.isSuperUser(name) || (isGuarded && accounts.idOf(name) !== undefined)
+    return { user: isTaken ? principal : name, isTrusted }
+  }
+}
+
+const hostOf = (headers: RpcHeaders) => headers(CLIENT_HOST) ?? ''
+
+/** What may change about a login while its request lasts. */
+interface LoginState {
+  /** Returns whether the Kafka listeners would let the client in. */
+  readonly isAdmitted: () => boolean
+  readonly isLoggedOut?: (() => boolean) | undefined
 }
 
 class UserRights implements ClientRights {
   readonly user: string | undefined
   readonly #accounts: Accounts
   readonly #keyRights: KeyRights
-  readonly #isLoggedOut: () => boolean
+  readonly #login: LoginState
   /** The id that the user had at the login. Undefined without a password. */
   readonly #userId: string | undefined
 
-  constructor(user: string | undefined, accounts: Accounts, keyRights: KeyRights, isLoggedOut = () => false) {
-    this.#isLoggedOut = isLoggedOut
+  constructor(user: string | undefined, accounts: Accounts, keyRights: KeyRights, login: LoginState) {
+    this.#login = login
     this.user = user
     this.#accounts = accounts
     this.#keyRights = keyRights
@@ -120,7 +169,9 @@ class UserRights implements ClientRights {
 
   get isRoot(): boolean {
     if (this.user === undefined || this.#hasEnded) return false
-    return this.roles.includes(ROOT) || this.#accounts.isAdministrator(this.user)
+    return (
+      this.roles.includes(ROOT) || (this.#accounts.isAdministrator(this.user) && this.#login.isAdmitted())
+    )
   }
 
   get roles(): readonly string[] {
@@ -134,6 +185,10 @@ class UserRights implements ClientRights {
 
   requireLogin(): void {
     if (this.user === undefined || this.#hasEnded) this.#deny()
+    // A login is enough to grant and revoke leases, so it must not count where Kafka would allow nothing.
+    const hasAnyRight =
+      this.roles.length > 0 || this.isRoot || (this.#accounts.sharesKeys && this.#login.isAdmitted())
+    if (!hasAnyRight) this.#deny()
   }
 
   requireRoot(): void {
@@ -149,12 +204,13 @@ class UserRights implements ClientRights {
   }
 
   get #sharesKeys(): boolean {
-    return this.#accounts.sharesKeys && !this.#accounts.access.isEnabled
+    return this.#accounts.sharesKeys && !this.#accounts.access.isEnabled && this.#login.isAdmitted()
   }
 
   get #hasEnded(): boolean {
     return (
-      this.#userId !== undefined && (this.#accounts.idOf(this.user!) !== this.#userId || this.#isLoggedOut())
+      this.#userId !== undefined &&
+      (this.#accounts.idOf(this.user!) !== this.#userId || this.#login.isLoggedOut?.() === true)
     )
   }
 

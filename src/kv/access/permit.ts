@@ -11,8 +11,8 @@ import type { ClientRights, KvAuthorizer } from './kv-authorizer.ts'
 export interface PermitOptions {
   readonly authorizer: KvAuthorizer
   readonly headers: RpcHeaders
-  /** Whether everyone may make the request now. */
-  readonly isOpen: () => boolean
+  /** Whether the client may make the request without a login now. */
+  readonly isOpen: (headers: RpcHeaders) => boolean
   /** Throws the error for a client that has no right to the request. */
   readonly require: (rights: ClientRights) => void | Promise<void>
 }
@@ -36,7 +36,7 @@ export class Permit {
   async #ask(): Promise<void> {
     const { authorizer, headers, isOpen, require } = this.#options
     const { changes } = authorizer
-    if (!isOpen()) {
+    if (!isOpen(headers)) {
       this.#rights ??= await authorizer.rightsOf(headers)
       await require(this.#rights)
     }

@@ -19,7 +19,7 @@ export const etcd = {
     contents: 'keys and values',
     readyField: 'store',
     clients: 'clients of etcd',
-    protection: 'a login is enabled (docs/guides/kv.md)',
+    protection: 'the Kafka listeners would refuse it, or a login is enabled (docs/guides/kv.md)',
     // etcd has its probes and its metrics on both of its ports.
     servesMetrics: true,
     healthPaths: /^\/(?:health|(?:livez|readyz)(?:\/\w+)?)$/,

@@ -27,13 +27,19 @@ export async function open(host: Host): Promise<Service> {
   const procedures = new Procedures(host, kv)
   const hasController = () => membership.hasController
   const { readiness } = membership
-  const opening = { clock, authorizer, readiness, identity: identityOf(membership), hasController }
+  const opening = {
+    clock,
+    authorizer,
+    readiness,
+    identity: identityOf(membership),
+    hasController,
+    isUsed: () => kv.isUsed,
+  }
   const web = new StoreWeb({
     ...opening,
     random,
     idleMs: settings.value('loggerhead.kv.transaction.idle.ms'),
     open: () => procedures.open(),
-    isUsed: () => kv.isUsed,
   })
   registerEtcdMetrics(host, kv, procedures.calls)
   const limits = limitsOf(host)
@@ -41,7 +47,7 @@ export async function open(host: Host): Promise<Service> {
   return {
     http: async request => web.answer({ ...request, body: await request.body.read(bodyBytesMax) }),
     grpc: methodsOnceOpen(opening, () => procedures.open().then(() => procedures.byPath)),
-    needsLogin: () => !authorizer.isOpen,
+    needsLogin: () => authorizer.needsLogin,
     limits,
     close: () => web.close(),
   }

@@ -19,11 +19,9 @@ export const settings = {
       'clients have not read yet. If it is used up, clients wait.',
   }),
   'loggerhead.kv.listeners': endpoints('http://localhost:2379', {
-    inContainer: 'http://:2379',
     doc:
       'Where the key-value store listens for clients of etcd. https:// needs a certificate in ' +
-      'listener.name.kv.ssl.* or ssl.*. Port 0 means any free port. Empty: nowhere. ' +
-      'The image of Loggerhead listens on all addresses (http://:2379).',
+      'listener.name.kv.ssl.* or ssl.*. Port 0 means any free port. Empty: nowhere.',
   }),
   'loggerhead.kv.member.changes': boolean(false, {
     doc: 'Lets clients of etcd add, promote, update and remove the nodes of the cluster. True in `loggerhead etcd`, which has no topics.',

@@ -3,6 +3,7 @@
  * on `loggerhead.http.port`, which keeps other web sites away.
  */
 
+import { canonicalIp, isLoopbackIp } from '../../base/ip-address.ts'
 import { type BlobMachine, Refusal } from '../../blob-log/blob-log.ts'
 import { refusal } from '../api/failure.ts'
 import { RoutePipeline } from '../api/pipeline.ts'
@@ -27,6 +28,13 @@ export async function serveAdminApi<Machine extends BlobMachine>(
   const pipeline = new RoutePipeline(host, {
     routes: exportRoutesOf(context),
     port: 'http',
+    async authenticate(request) {
+      const caller = await host.authenticate(request, 'http')
+      // Without logins, the address of the export's own port may be its only protection.
+      if (caller.proof === 'none' && !isLoopbackIp(canonicalIp(caller.host) ?? ''))
+        host.requireReach(kind.service, caller)
+      return caller
+    },
     async respond({ route, input, call, body }) {
       const admin = new ExportAdmin(context, call.principal, call.request)
       return json(200, await route.serve(input, { ...call, admin }, body).catch(rethrowAsHttpError))

@@ -21,7 +21,7 @@ export async function storeUserOf({ host, principal, request }: Call): Promise<s
   const { authorizer } = await host.kv()
   const token = request.header('token')
   if (token === undefined && (principal as Caller).proof === 'password') return principal.user
-  if (authorizer.isOpen) return undefined
+  if (authorizer.isOpenTo(principal.host)) return undefined
   const headers: Record<string, string | undefined> = {
     token,
     authorization: request.header('authorization'),
@@ -46,12 +46,17 @@ export function requireMirrorRights(mirror: MirrorDefinition, host: Host, author
   ]
   requireRights(rights, { host, principal })
   host.requireReach('kv', principal)
-  if (authorizer.isOpen) return
+  if (authorizer.isOpenTo(principal.host) || (principal.proof === 'certificate' && authorizer.sharesKeys))
+    return
   if (storeUser === undefined || host.userIdOf(storeUser) !== storeUserId) {
     const message = 'the key-value store demands a login: create the mirror as one of its users'
     throw refusal(403, 'STORE_LOGIN_REQUIRED', message)
   }
-  if (!authorizer.rightsOfUser(storeUser).readable.some(span => contains(span, spanOfMirror(mirror)))) {
+  if (
+    !authorizer
+      .rightsOfUser(storeUser, principal.host)
+      .readable.some(span => contains(span, spanOfMirror(mirror)))
+  ) {
     const message = `in the key-value store, ${storeUser} needs a role that may read the whole prefix`
     throw refusal(403, 'PERMISSION_DENIED', message)
   }

@@ -34,8 +34,10 @@ export const keyRoutes = {
     right: 'delegated',
     isSafe: true,
     async serve({ user, password }, call) {
-      const { accounts, isOpen } = (await StoreUser.of(call)).node.authorizer
-      if (isOpen) throw refusal(409, 'AUTH_NOT_ENABLED', 'the key-value store demands no login')
+      const { authorizer } = (await StoreUser.of(call)).node
+      const { accounts } = authorizer
+      if (authorizer.isOpenTo(call.principal.host))
+        throw refusal(409, 'AUTH_NOT_ENABLED', 'the key-value store demands no login')
       const isRight = await accounts.hasPassword(user, password, loginOriginOf(call.request.header))
       const token = isRight ? await accounts.tokens.issue(user) : undefined
       if (token === undefined) throw refusal(403, 'LOGIN_FAILED', 'the name or the password is wrong')

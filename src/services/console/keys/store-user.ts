@@ -3,7 +3,7 @@
  * and may demand a login while the Kafka listeners demand none:
  *
  *     can the caller reach loggerhead.kv.listeners?    no ─► refused
- *     is the store open to everyone?                  yes ─► all rights
+ *     is the store open to the caller?                yes ─► all rights
  *     is there a token of the store in `token`?       yes ─► the rights of its user
  *     has the caller shown a stored password?         yes ─► the rights of that user
  *     otherwise                                           ─► STORE_LOGIN_REQUIRED
@@ -38,12 +38,12 @@ export class StoreUser {
 
   get rights(): ClientRights {
     const { authorizer } = this.node
-    if (authorizer.isOpen) return ALL_RIGHTS
     const { host, request, principal } = this.#call
+    if (authorizer.isOpenTo(principal.host)) return ALL_RIGHTS
     const token = request.header('token')
     const ofConsole = principal.proof === 'password' && host.canLogIn(principal) ? principal.user : undefined
     const user = (token === undefined ? undefined : authorizer.accounts.tokens.userOf(token)) ?? ofConsole
-    if (user !== undefined) return authorizer.rightsOfUser(user)
+    if (user !== undefined) return authorizer.rightsOfUser(user, principal.host)
     throw refusal(403, 'STORE_LOGIN_REQUIRED', 'the key-value store demands the name and password of a user')
   }
 

@@ -48,7 +48,8 @@ const EVERYTHING: EncodableMessage<typeof Permission> = {
 
 export function authMethods(node: StoreNode, authorizer: KvAuthorizer): EtcdMethods {
   return {
-    ...loginMethods(node, authorizer),
+    ...loginMethods(() => headerOf(node), authorizer),
+    ...switchMethods(node, authorizer),
     ...userMethods(node, authorizer),
     ...roleMethods(node, authorizer),
   }
@@ -62,26 +63,36 @@ function changing(node: StoreNode, authorizer: KvAuthorizer) {
   }
 }
 
-function loginMethods(node: StoreNode, authorizer: KvAuthorizer): EtcdMethods {
+/** The procedures for clients that have yet to log in. They work without the store. */
+export function loginMethods(
+  responseHeader: () => ReturnType<typeof headerOf>,
+  authorizer: KvAuthorizer,
+): EtcdMethods {
+  const { accounts } = authorizer
+  return {
+    AuthStatus: unary({}, AuthStatusResponse, async (_, headers) => ({
+      header: responseHeader(),
+      enabled: !authorizer.isOpenTo(headers),
+      authRevision: accounts.access.revision,
+    })),
+    Authenticate: unary(Login, { header, token: string(2) }, async ({ name, password }, headers) => {
+      if (authorizer.areUsersOpenTo(headers)) throw new KvError('AUTH_NOT_ENABLED')
+      const isRight = await accounts.hasPassword(name, password, loginOriginOf(headers))
+      const token = isRight ? await accounts.tokens.issue(name) : undefined
+      if (token === undefined) throw new KvError('LOGIN_FAILED')
+      return { header: responseHeader(), token }
+    }),
+  }
+}
+
+function switchMethods(node: StoreNode, authorizer: KvAuthorizer): EtcdMethods {
   const { accounts } = authorizer
   const change = changing(node, authorizer)
   return {
-    AuthStatus: unary({}, AuthStatusResponse, async () => ({
-      header: headerOf(node),
-      enabled: !authorizer.isOpen,
-      authRevision: accounts.access.revision,
-    })),
     AuthEnable: unary({}, { header }, (_, headers) => change(headers, { login: { isEnabled: true } })),
     AuthDisable: unary({}, { header }, async (_, headers) => {
       if (accounts.needsLogin) throw new KvError('LOGIN_REQUIRED')
       return change(headers, { login: { isEnabled: false } })
-    }),
-    Authenticate: unary(Login, { header, token: string(2) }, async ({ name, password }, headers) => {
-      if (authorizer.isOpenForUsers) throw new KvError('AUTH_NOT_ENABLED')
-      const isRight = await accounts.hasPassword(name, password, loginOriginOf(headers))
-      const token = isRight ? await accounts.tokens.issue(name) : undefined
-      if (token === undefined) throw new KvError('LOGIN_FAILED')
-      return { header: headerOf(node), token }
     }),
   }
 }

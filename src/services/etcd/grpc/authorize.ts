@@ -235,8 +235,8 @@ export function authorizeServices(
 ): Readonly<Record<string, EtcdMethods>> {
   return Object.fromEntries(
     Object.entries(services).map(([service, methods]) => {
-      const isOpen =
-        service === 'etcdserverpb.Auth' ? () => authorizer.isOpenForUsers : () => authorizer.isOpen
+      const isOpen = (headers: RpcHeaders) =>
+        service === 'etcdserverpb.Auth' ? authorizer.areUsersOpenTo(headers) : authorizer.isOpenTo(headers)
       const guarded = Object.entries(methods).map(([name, method]) => {
         const rule = rules[service]?.[name]
         if (!rule) throw new Error(`${service}.${name} has no rule that says who may call it`)
@@ -266,7 +266,7 @@ type CheckFor = (request: unknown, headers: RpcHeaders) => Permit['check']
 /** Guards a call that soon ends. For what it has read, the client needs the right at the end as well. */
 function guardUnary(
   method: Extract<EtcdMethod, { unary: unknown }>,
-  isOpen: () => boolean,
+  isOpen: (headers: RpcHeaders) => boolean,
   checkFor: CheckFor,
   isRead: boolean,
 ): EtcdMethod {
@@ -286,7 +286,7 @@ function guardUnary(
   }
   return {
     ...method,
-    unary: (request, headers, caller) => (isOpen() ? unary : serve)(request, headers, caller),
+    unary: (request, headers, caller) => (isOpen(headers) ? unary : serve)(request, headers, caller),
   }
 }
 

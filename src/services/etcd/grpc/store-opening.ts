@@ -4,11 +4,16 @@
  *
  * No connection waits for that. A call waits as long as etcd's would, and then gets etcd's error. Status and
  * gRPC's service `Health` answer without the store, because they are asked when something is wrong.
+ *
+ * Invariant: a client that must log in, and has not, does not create the store. So logins work without it
+ * too.
  */
+
 import type { Clock } from '../../../base/clock.ts'
 import type { RpcHeaders, RpcMethod, RpcMethods, RpcStream } from '../../../base/rpc.ts'
 import type { KvAuthorizer } from '../../../kv/access/kv-authorizer.ts'
 import { KvError } from '../../../kv/errors.ts'
+import { loginMethods } from './auth-service.ts'
 import { rpcMethodsOf } from './etcd-services.ts'
 import { healthMethods } from './health-service.ts'
 import { ETCD_VERSION, StatusResponse } from './maintenance-service.ts'
@@ -22,6 +27,8 @@ export interface OpeningOptions {
   readonly readiness: NodeReadiness
   /** Whether the cluster could create the store now. */
   readonly hasController: () => boolean
+  /** Whether any client of the cluster has used the store before. */
+  readonly isUsed: () => boolean
 }
 
 interface Client {
@@ -49,10 +56,11 @@ export class StoreOpening<Opened> {
   }
 
   /** Resolves when the store is open. Rejects with etcd's error if that takes too long. */
-  async wait({ headers, signal }: Client, isStatus = false): Promise<Opened> {
+  async wait({ headers, signal }: Client, hasFallback = false): Promise<Opened> {
+    if (!this.#options.isUsed()) await this.#options.authorizer.requireLogin(headers)
     // With `hasleader`, a client says that it would rather ask another member.
-    const needsLeader = isStatus || headers('hasleader') === 'true'
-    for (let ms = 0; ms < (isStatus ? STATUS_MS : CALL_MS) && !signal.aborted; ms += ROUND_MS) {
+    const needsLeader = hasFallback || headers('hasleader') === 'true'
+    for (let ms = 0; ms < (hasFallback ? STATUS_MS : CALL_MS) && !signal.aborted; ms += ROUND_MS) {
       const opened = await this.#round(signal)
       if (opened) return opened
       if (needsLeader && !this.#options.hasController()) break
@@ -92,7 +100,7 @@ function problemOf({ hasController }: OpeningOptions): KvError {
 export function servicesWithoutStore(options: OpeningOptions): Readonly<Record<string, EtcdMethods>> {
   const { authorizer, identity } = options
   const Status = unary({}, StatusResponse, async (_, headers) => {
-    if (!authorizer.isOpen) (await authorizer.rightsOf(headers)).requireLogin()
+    await authorizer.requireLogin(headers)
     const errors = [problemOf(options).message]
     return {
       header: identity,
@@ -102,7 +110,11 @@ export function servicesWithoutStore(options: OpeningOptions): Readonly<Record<s
       downgradeInfo: {},
     }
   })
-  return { 'etcdserverpb.Maintenance': { Status }, 'grpc.health.v1.Health': healthMethods(options) }
+  return {
+    'etcdserverpb.Maintenance': { Status },
+    'etcdserverpb.Auth': loginMethods(() => identity, authorizer),
+    'grpc.health.v1.Health': healthMethods(options),
+  }
 }
 
 /** Returns the procedures for gRPC at once. They are those of `open` as soon as it has succeeded. */

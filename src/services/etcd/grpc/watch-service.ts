@@ -290,7 +290,7 @@ function permitOf({ key, rangeEnd }: Create, authorizer: KvAuthorizer, { headers
   return new Permit({
     authorizer,
     headers,
-    isOpen: () => authorizer.isOpen,
+    isOpen: () => authorizer.isOpenTo(headers),
     require: rights => rights.requireRead(key, rangeEnd),
   })
 }

@@ -122,7 +122,7 @@ async function wait(
     await store.whenWatchable(watch.startRevision)
     for await (const { events } of store.watches.watch(watch, signal)) {
       // The client may have lost the right while it has waited.
-      if (!authorizer.isOpen) (await authorizer.rightsOf(request.header)).requireRead(key)
+      if (!authorizer.isOpenTo(request.header)) (await authorizer.rightsOf(request.header)).requireRead(key)
       const { kv } = events[0]!
       const item = { key, value: kv.value, revision: kv.modRevision }
       return kv.version > 0 ? show(item) : json(404, { message: 'the key was deleted' }, headersOf(item))

@@ -272,6 +272,7 @@ test('if clients log in, one user can begin half of all transactions', async () 
   const credentials = await accounts.credentialsOf('pw')
   for (const name of ['alice', 'bob']) accounts.decide({ addUser: { name, credentials } })
   accounts.needsLogin = true
+  accounts.sharesKeys = true
   const begin = async (user: string) => {
     const authorization = `Basic ${Buffer.from(`${user}:pw`).toString('base64')}`
     return (await ask('POST /kv/v1/transactions', { headers: { authorization } })).status

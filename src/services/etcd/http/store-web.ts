@@ -20,6 +20,7 @@ import { TRANSACTIONS_PATH, Transactions, type TransactionsOptions } from './tra
 const PARAMETERS = 'after isolation lease limit prefix redirect revision serializable transaction wait'.split(
   ' ',
 )
+const PATHS_WITHOUT_STORE = ['/v3/maintenance/status', '/v3/auth/status', '/v3/auth/authenticate']
 /** The errors after which a client needs to log in. */
 const LOGIN_ERRORS: ReadonlySet<KvErrorName> = new Set(['USER_EMPTY', 'INVALID_TOKEN', 'LOGIN_FAILED'])
 
@@ -32,8 +33,6 @@ export interface ServedStore {
 export interface StoreWebOptions extends TransactionsOptions, OpeningOptions {
   /** Opens the store if necessary. */
   readonly open: () => Promise<ServedStore>
-  /** Whether any client of the cluster has used the store before. */
-  readonly isUsed: () => boolean
 }
 
 export class StoreWeb {
@@ -71,11 +70,11 @@ export class StoreWeb {
     path: string,
     { header, signal }: HttpRequest<Buffer>,
   ): Promise<ServedStore['services']> {
-    const isStatus = path === '/v3/maintenance/status'
+    const hasFallback = PATHS_WITHOUT_STORE.includes(path)
     try {
-      return (await this.#opening.wait({ headers: header, signal }, isStatus)).services
+      return (await this.#opening.wait({ headers: header, signal }, hasFallback)).services
     } catch (error) {
-      if (isStatus) return servicesWithoutStore(this.#options)
+      if (hasFallback) return servicesWithoutStore(this.#options)
       throw error
     }
   }
@@ -89,7 +88,9 @@ export class StoreWeb {
       requireKnownParameters(query)
       const { authorizer } = this.#options
       const { node } = await this.#opening.wait({ headers: request.header, signal: request.signal })
-      const rights = authorizer.isOpen ? ALL_RIGHTS : await authorizer.rightsOf(request.header)
+      const rights = authorizer.isOpenTo(request.header)
+        ? ALL_RIGHTS
+        : await authorizer.rightsOf(request.header)
       rights.requireLogin()
       const leader = query.get('redirect') === 'true' ? addressOfLeader(node) : undefined
       if (leader !== undefined) return { status: 307, headers: { location: `${leader}${request.url}` } }
