@@ -57,7 +57,7 @@ ENV MALLOC_MMAP_THRESHOLD_=131072 MALLOC_TRIM_THRESHOLD_=131072
 USER 10001
 WORKDIR /var/lib/loggerhead
 VOLUME /var/lib/loggerhead
-EXPOSE 2049 2379 8081 9000 9092 9644 10809
+EXPOSE 2049 8081 9000 9092 9644 10809
 HEALTHCHECK --interval=5s --timeout=4s --start-period=5m --retries=3 CMD ["/opt/loggerhead/docker/health"]
 ENTRYPOINT ["/opt/loggerhead/docker/entrypoint"]
 CMD ["start"]

@@ -1,8 +1,10 @@
 # Runs one broker for development: `docker compose -f docker/compose.yaml up`.
 #
 # Programs on this machine connect to localhost:9092. Other containers of the Compose project connect to
-# loggerhead:19092. Clients of etcd connect to port 2379 of the same hosts, and those of the schema registry
-# to port 8081. The ports are not published to other machines, because the broker has no authentication.
+# loggerhead:19092. The schema registry is on port 8081 of the same hosts. The ports are not published to
+# other machines, because the broker has no authentication.
+#
+# Add `-f docker/compose.kv.yaml` to serve clients of etcd on port 2379.
 services:
   loggerhead:
     image: ${LOGGERHEAD_IMAGE:-loggerhead}
@@ -12,7 +14,6 @@ services:
     ports:
       - 127.0.0.1:${LOGGERHEAD_PORT:-9092}:9092
       - 127.0.0.1:${LOGGERHEAD_HTTP_PORT:-9644}:9644
-      - 127.0.0.1:${LOGGERHEAD_KV_PORT:-2379}:2379
       - 127.0.0.1:${LOGGERHEAD_SCHEMAS_PORT:-8081}:8081
     environment:
       KAFKA_LISTENERS: PLAINTEXT://:9092,INTERNAL://:19092

@@ -37,13 +37,14 @@ async function withCompose(
     project,
     file,
     env,
-  }: { command: readonly string[]; project: string; file: string; env?: Record<string, string> },
+  }: { command: readonly string[]; project: string; file: string | string[]; env?: Record<string, string> },
   use: (compose: Compose) => Promise<void>,
 ): Promise<void> {
   const [program = '', ...words] = command
+  const files = [file].flat().flatMap(path => ['-f', path])
   const compose: Compose = async (...args) => {
     const options = { env: { ...process.env, ...env }, timeoutMs: 100_000 }
-    const finished = await run(program, [...words, '-p', project, '-f', file, ...args], options)
+    const finished = await run(program, [...words, '-p', project, ...files, ...args], options)
     expect(finished.code, finished.stderr).toBe(0)
     return finished.stdout
   }
@@ -115,7 +116,7 @@ describeDocker.each(generations.map(command => ({ name: command.join(' '), comma
       const [port, httpPort, kvPort] = [await freePort(), await freePort(), await freePort()]
       const schemasPort = await freePort()
       const project = `loggerhead-compat-${process.pid}`
-      const file = join(repository, 'docker/compose.yaml')
+      const file = ['compose.yaml', 'compose.kv.yaml'].map(name => join(repository, 'docker', name))
       const env = {
         LOGGERHEAD_IMAGE: image,
         LOGGERHEAD_PORT: String(port),

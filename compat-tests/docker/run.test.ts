@@ -255,7 +255,7 @@ describeDocker('docker run', () => {
     expect(stdout).toContain('commander')
     expect(stdout).not.toMatch(/^(typescript|vitest|src|test)$/m)
     expect((await docker(['inspect', '--format', '{{json .Config.ExposedPorts}}', image])).trim()).toBe(
-      '{"10809/tcp":{},"2049/tcp":{},"2379/tcp":{},"8081/tcp":{},"9000/tcp":{},"9092/tcp":{},"9644/tcp":{}}',
+      '{"10809/tcp":{},"2049/tcp":{},"8081/tcp":{},"9000/tcp":{},"9092/tcp":{},"9644/tcp":{}}',
     )
   })
 })

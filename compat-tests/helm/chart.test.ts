@@ -81,7 +81,7 @@ describe.skipIf(missing)('the Helm chart', { timeout: PATIENCE_MS }, () => {
 
   test('starts three brokers with the command of the guide', async () => {
     await kube.enterNamespace('plain')
-    const command = `${guides.find(needsHelm)!.program.trim()} '${PATIENT}'`
+    const command = `${guides.find(needsHelm)!.program.trim()} --set=kv.enabled=true '${PATIENT}'`
     expect(await kube.run('sh', '-ec', command)).toMatchObject({ code: 0 })
     expect(await brokerIds()).toEqual([1, 2, 3])
   })
@@ -183,7 +183,8 @@ describe.skipIf(missing)('the Helm chart', { timeout: PATIENCE_MS }, () => {
     await createCertificate('certificate')
     await createSecret('logins', { users: 'admin:secret', password: 'secret', 'cluster-secret': 'ours' })
     const [values] = /(?<=```yaml\n)tls:.*?(?=```)/s.exec(guide)!
-    const more = 'replicas=4,existingSecret=logins,external.domain=example.com,networkPolicy.enabled=true'
+    const more =
+      'replicas=4,kv.enabled=true,existingSecret=logins,external.domain=example.com,networkPolicy.enabled=true'
     // `--wait` would wait for load balancers.
     const command = `echo '${values}' | helm install loggerhead ${CHART} -f - --set=${more} '${PATIENT}'`
     expect(await kube.run('sh', '-ec', command)).toMatchObject({ code: 0 })

@@ -10,7 +10,7 @@ const missing = await installHelm()
 if (missing) process.stderr.write(`SKIPPED: ${missing}\n`)
 
 const EVERYTHING =
-  'tls.existingSecret=tls,external.domain=example.com,networkPolicy.enabled=true,serviceMonitor.enabled=true,events.enabled=true,s3.enabled=true,volumes.enabled=true,files.enabled=true'
+  'tls.existingSecret=tls,external.domain=example.com,networkPolicy.enabled=true,serviceMonitor.enabled=true,kv.enabled=true,events.enabled=true,s3.enabled=true,volumes.enabled=true,files.enabled=true'
 
 const helm = (...args: string[]) => runOrThrow('helm', [...args, '--kube-version=1.28.0'], { cwd: root })
 const statefulSet = (values: string) =>
@@ -31,7 +31,7 @@ describe.skipIf(missing)('the templates of the Helm chart', () => {
 
   test.each([
     'tls.existingSecret=null',
-    'external.domain=example.com,events.enabled=true,s3.enabled=true,volumes.enabled=true,files.enabled=true',
+    'external.domain=example.com,kv.enabled=true,events.enabled=true,s3.enabled=true,volumes.enabled=true,files.enabled=true',
   ])('give a broker only settings that it knows and accepts, with %s', async values => {
     const variables: Record<string, string> = { POD_INDEX: '4', POD_NAME: 'loggerhead-4', NODE_NAME: 'a.b' }
     const text = (await statefulSet(values)).replaceAll(/\$\((\w+)\)/g, (_, name) => variables[name]!)
@@ -55,6 +55,13 @@ describe.skipIf(missing)('the templates of the Helm chart', () => {
   test('describe the same pods for any number of them, so that scaling restarts none', async () => {
     const [three, five] = [await statefulSet(EVERYTHING), await statefulSet(`${EVERYTHING},replicas=5`)]
     expect(five).toBe(three.replace('replicas: 3', 'replicas: 5'))
+  })
+
+  test('open the port of the key-value store only on request', async () => {
+    const render = (values: string) => helm('template', 'loggerhead', CHART, `--set=${values}`)
+    expect(await render(EVERYTHING.replace('kv.enabled=true,', ''))).not.toContain('2379')
+    expect(await render(EVERYTHING)).toContain('loggerhead.kv.listeners=https://:2379')
+    expect(await render('kv.enabled=true')).toContain('name: kv, port: 2379')
   })
 
   test('use the image of this version', async () => {

@@ -26,6 +26,10 @@ tls:
   # The entry with the authority.
   truststore: ca.crt
 
+kv:
+  # Serves the key-value store to clients of etcd on port 2379.
+  enabled: false
+
 events:
   # Serves the event bus on port 8082: topics over HTTP, streams and webhooks.
   enabled: false

@@ -16,6 +16,7 @@ services:
     environment:
       KAFKA_LISTENERS: PLAINTEXT://:9092
       KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://localhost:${LOGGERHEAD_PORT:-9092}
+      LOGGERHEAD_KV_LISTENERS: http://:2379
       LOGGERHEAD_S3_LISTENERS: http://:9000
       MINIO_ROOT_USER: minioadmin
       MINIO_ROOT_PASSWORD: minioadmin

@@ -50,8 +50,10 @@ min.insync.replicas: 2
 {{- if .Values.tls.existingSecret }}
 ssl.keystore.location: /etc/loggerhead/tls/{{ .Values.tls.keystore }}
 ssl.truststore.location: /etc/loggerhead/tls/{{ .Values.tls.truststore }}
-loggerhead.kv.listeners: https://:2379
 loggerhead.schemas.listeners: https://:8081
+{{- end }}
+{{- if .Values.kv.enabled }}
+loggerhead.kv.listeners: {{ ternary "http" "https" (empty .Values.tls.existingSecret) }}://:2379
 {{- end }}
 {{- if .Values.events.enabled }}
 loggerhead.events.listeners: {{ ternary "http" "https" (empty .Values.tls.existingSecret) }}://:8082

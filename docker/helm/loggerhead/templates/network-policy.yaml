@@ -16,7 +16,7 @@ spec:
               app.kubernetes.io/name: loggerhead
               app.kubernetes.io/instance: {{ .Release.Name | quote }}
     - from: {{ toJson .Values.networkPolicy.clients }}
-      ports: [{ port: 9092 }, { port: 9094 }, { port: 2379 }, { port: 8081 }, { port: 8082 }, { port: 9000 }, { port: 10809 }, { port: 2049 }]
+      ports: [{ port: 9092 }, { port: 9094 }, {{ if .Values.kv.enabled }}{ port: 2379 }, {{ end }}{ port: 8081 }, { port: 8082 }, { port: 9000 }, { port: 10809 }, { port: 2049 }]
     - from: {{ toJson .Values.networkPolicy.monitoring }}
       ports: [{ port: 9644 }]
     {{- with get .Values.settings "loggerhead.acme.http.port" }}

@@ -9,7 +9,9 @@ spec:
   selector: {{- include "loggerhead.selector" . | nindent 4 }}
   ports:
     - { name: kafka, port: 9092, targetPort: kafka }
+    {{- if .Values.kv.enabled }}
     - { name: kv, port: 2379, targetPort: kv }
+    {{- end }}
     - { name: schemas, port: 8081, targetPort: schemas }
     {{- if .Values.events.enabled }}
     - { name: events, port: 8082, targetPort: events }

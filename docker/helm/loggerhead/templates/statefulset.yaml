@@ -66,7 +66,9 @@ spec:
           ports:
             - { name: kafka, containerPort: 9092 }
             - { name: controller, containerPort: 9093 }
+            {{- if .Values.kv.enabled }}
             - { name: kv, containerPort: 2379 }
+            {{- end }}
             - { name: schemas, containerPort: 8081 }
             {{- if .Values.events.enabled }}
             - { name: events, containerPort: 8082 }
