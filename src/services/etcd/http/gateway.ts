@@ -87,11 +87,12 @@ const STREAM_BODY_BYTES_MAX = 128 << 10
 
 const JSON_TYPE = { 'content-type': 'application/json' }
 
-const routes: ReadonlyMap<string, { readonly service: string; readonly name: string }> = new Map(
-  Object.entries(services).flatMap(([service, paths]) =>
-    Object.entries(paths).map(([path, name]) => [`/v3/${path}`, { service, name }] as const),
-  ),
-)
+export const GATEWAY_ROUTES: ReadonlyMap<string, { readonly service: string; readonly name: string }> =
+  new Map(
+    Object.entries(services).flatMap(([service, paths]) =>
+      Object.entries(paths).map(([path, name]) => [`/v3/${path}`, { service, name }] as const),
+    ),
+  )
 
 /** Returns the procedures by service. Opens the store if necessary. */
 export type OpenServices = () => Promise<Readonly<Record<string, EtcdMethods>>>
@@ -102,7 +103,7 @@ export async function answerGateway(
   request: HttpRequest<Buffer>,
   open: OpenServices,
 ): Promise<HttpResponse> {
-  const route = routes.get(path)
+  const route = GATEWAY_ROUTES.get(path)
   if (!route) return json(404, { code: Status.NOT_FOUND, message: 'Not Found' })
   if (request.method !== 'POST')
     return json(501, { code: Status.UNIMPLEMENTED, message: 'Method Not Allowed' })
