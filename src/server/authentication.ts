@@ -5,7 +5,6 @@
  * RFC 7617). A client of a service may send a bearer token instead (RFC 6750), or show a certificate. The
  * users are those who log in to Kafka's listeners.
  */
-
 import { HttpError, type HttpRequest } from '../base/http/http.ts'
 import { CERTIFICATE_SUBJECT } from '../base/rpc.ts'
 import type { Broker } from '../broker/broker.ts'

@@ -1,5 +1,4 @@
 /** Gives a service its view of the broker. This is the only way from a service to the broker's parts. */
-
 import type { Address } from '../base/network.ts'
 import type { Blobs } from '../broker/blobs/blobs.ts'
 import type { Broker } from '../broker/broker.ts'

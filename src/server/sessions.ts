@@ -7,7 +7,6 @@
  *
  * Invariant: a token counts only where its password would count now.
  */
-
 import { HttpError } from '../base/http/http.ts'
 import { ANONYMOUS, type BrokerContext } from '../broker/context.ts'
 import { admissionOf } from '../broker/logins/admission.ts'

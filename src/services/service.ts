@@ -8,7 +8,6 @@
  * - A service sees the broker only through `ServiceHost`, and imports no other service.
  * - A service uses topics as a Kafka client with its caller's name, so it has no more rights than the caller.
  */
-
 import type { TurnBudget } from '../base/clock.ts'
 import type { HttpRequest, HttpResponse } from '../base/http/http.ts'
 import type { Logger } from '../base/logger.ts'

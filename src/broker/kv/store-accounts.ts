@@ -4,7 +4,6 @@
  * The controller decides all changes. Another broker passes them on, and answers when it has replayed the
  * outcome itself.
  */
-
 import { type Clock, pause } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Random } from '../../base/random.ts'

@@ -6,7 +6,6 @@
  *   cluster stores its password, because only then can an administrator delete it, and its keys with it.
  * - A secret leaves the broker once, in the response that creates its key.
  */
-
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { ACCESS_KEY_TYPE, type AccessKey, secretOfKey } from '../../security/access-keys.ts'

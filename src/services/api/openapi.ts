@@ -1,5 +1,4 @@
 /** Builds the OpenAPI 3.1 document of a service's own JSON API from the valibot schemas of its routes. */
-
 import { type JsonSchema, toJsonSchema } from '@valibot/to-json-schema'
 import type * as v from 'valibot'
 import type { JsonApi } from './pipeline.ts'

@@ -9,7 +9,6 @@
  * - No handler runs before the permission that its route declares is checked.
  * - Only a public route reads the body of a caller who has not authenticated.
  */
-
 import { type HttpRequest, type HttpResponse, pathOf } from '../../base/http/http.ts'
 import type { Principal } from '../../security/authorizer.ts'
 import { type Routes, routeFinder } from '../router.ts'

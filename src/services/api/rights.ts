@@ -1,5 +1,4 @@
 /** Names the rights that the routes of a JSON API demand, and words the refusal. */
-
 import { assert } from '../../base/assert.ts'
 import { CLUSTER_NAME, nameOf, Operation, ResourceType } from '../../security/acl.ts'
 import type { Principal } from '../../security/authorizer.ts'

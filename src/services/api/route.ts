@@ -2,7 +2,6 @@
  * Defines a route of our own JSON APIs. One declaration has its permission, its input and its handler. The
  * checks in `pipeline`, the OpenAPI document and the types of the console's page all follow from it.
  */
-
 import type * as v from 'valibot'
 import type { HttpRequest, HttpResponse } from '../../base/http/http.ts'
 import type { Principal } from '../../security/authorizer.ts'

@@ -1,5 +1,4 @@
 /** Serves `/events/v1` through `api/pipeline`: to the clients of the port, and to other services. */
-
 import { HttpError, type HttpRequest, type HttpResponse } from '../../base/http/http.ts'
 import { NO_BODY } from '../../base/http/http-exchange.ts'
 import type { Principal } from '../../security/authorizer.ts'

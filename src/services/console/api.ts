@@ -4,7 +4,6 @@
  *
  * `live` runs the routes that a tab watches through the same checks. No other code calls a route.
  */
-
 import { nextTurn } from '../../base/clock.ts'
 import type { HttpRequest, HttpResponse, WritePart } from '../../base/http/http.ts'
 import { Semaphore } from '../../base/semaphore.ts'

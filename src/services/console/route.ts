@@ -7,7 +7,6 @@
  *
  * No path has a parameter. A group may be called `..`, and browsers remove such a segment from a path.
  */
-
 import type { HttpRequest } from '../../base/http/http.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
 import { type ApiRoute, routeBuilder } from '../api/route.ts'

@@ -2,7 +2,6 @@
  * Serves the operators of one kind of exports: with a JSON API, in the console, and with metrics. The API is
  * on `loggerhead.http.port`, which keeps other web sites away.
  */
-
 import { canonicalIp, isLoopbackIp } from '../../base/ip-address.ts'
 import { type BlobMachine, Refusal } from '../../blob-log/blob-log.ts'
 import { refusal } from '../api/failure.ts'

@@ -11,7 +11,6 @@
  * - A bad request writes nothing. The records of one partition are in one batch. If there are several
  *   partitions, the topic's own checks see every batch before the first one is sent.
  */
-
 import * as v from 'valibot'
 import type { HttpRequest } from '../../../base/http/http.ts'
 import type { OutgoingRecord } from '../../../client/producer.ts'

@@ -4,7 +4,6 @@
  * A route throws a `refusal` or a `KafkaError`, as in the rest of the bus, so that an error can cross to
  * another broker. Only the client sees Confluent's form, `{"error_code":40403,"message":"…"}`.
  */
-
 import type { HttpError, HttpRequest, HttpResponse } from '../../../base/http/http.ts'
 import { JsonError } from '../../../base/json/json-parser.ts'
 import type { Principal } from '../../../security/authorizer.ts'

@@ -2,7 +2,6 @@
  * Serves the API of Confluent's REST Proxy: v2, and of v3 the cluster, its topics and produce.
  * docs/reference/rest-proxy.md lists the routes, and the differences.
  */
-
 import { HttpError, type HttpHandler, pathOf } from '../../../base/http/http.ts'
 import { refusal } from '../../api/failure.ts'
 import { requireRouteRight } from '../../api/rights.ts'

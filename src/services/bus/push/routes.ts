@@ -2,7 +2,6 @@
  * The routes of subscriptions. Any broker takes a request, checks what needs no state, and passes it on to
  * the subscription's owner. The right on the group comes first, so a stranger cannot find out which exist.
  */
-
 import * as v from 'valibot'
 import { Operation } from '../../../security/acl.ts'
 import type { Principal } from '../../../security/authorizer.ts'

@@ -8,7 +8,6 @@
  * Invariant: a client that must log in, and has not, does not create the store. So logins work without it
  * too.
  */
-
 import type { Clock } from '../../../base/clock.ts'
 import type { RpcHeaders, RpcMethod, RpcMethods, RpcStream } from '../../../base/rpc.ts'
 import type { KvAuthorizer } from '../../../kv/access/kv-authorizer.ts'

@@ -1,5 +1,4 @@
 /** A request of the API as its route sees it: who asks, the parameters, and the body. */
-
 import { isUtf8 } from 'node:buffer'
 import { assert } from '../../../base/assert.ts'
 import type { TurnBudget } from '../../../base/clock.ts'
