@@ -20,6 +20,8 @@ const FOR_EVERYONE = ['Auth.AuthStatus', 'Auth.Authenticate', 'Health.Check', 'H
 const FOR_USERS = [
   ...['Lease.LeaseGrant', 'Lease.LeaseRevoke', 'Lease.LeaseKeepAlive', 'Lease.LeaseTimeToLive'],
   ...['Cluster.MemberList', 'Maintenance.Status', 'Maintenance.Alarm'],
+  // It has two versions.
+  ...['ServerReflection.ServerReflectionInfo', 'ServerReflection.ServerReflectionInfo'],
   // Without anything in the request, these name no key.
   ...['KV.Txn', 'Election.Proclaim', 'Election.Resign'],
 ]
@@ -108,11 +110,9 @@ test('no procedure does anything for a client without a login, or for a user wit
   accounts.decide({ login: { isEnabled: true } })
   const { changes } = accounts.access
   const { revision } = store
-  const names = Object.entries(services)
-    .filter(([service]) => !service.startsWith('grpc.reflection'))
-    .flatMap(([service, methods]) =>
-      Object.keys(methods).map(method => `${service.split('.').at(-1)}.${method}`),
-    )
+  const names = Object.entries(services).flatMap(([service, methods]) =>
+    Object.keys(methods).map(method => `${service.split('.').at(-1)}.${method}`),
+  )
   expect(names.length).toBeGreaterThan(50)
   const outcomes: [name: string, stranger: unknown, user: unknown][] = []
   for (const name of names.filter(one => !FOR_EVERYONE.includes(one)))

@@ -221,6 +221,8 @@ const rules: Readonly<Record<string, Readonly<Record<string, Rule>>>> = {
   },
   'loggerhead.Snapshots': { Restore: root },
   'loggerhead.Regions': { List: root, Split: root, Merge: root, Move: root },
+  'grpc.reflection.v1.ServerReflection': { ServerReflectionInfo: users },
+  'grpc.reflection.v1alpha.ServerReflection': { ServerReflectionInfo: users },
   'grpc.health.v1.Health': { Check: everyone, Watch: everyone },
 }
 

@@ -41,7 +41,7 @@ export function etcdServices(
     'loggerhead.Regions': regionMethods(node),
     'grpc.health.v1.Health': healthMethods(node),
   }
-  return withReflection(requireLeader(authorizeServices(services, authorizer, node), node, options.clock))
+  return requireLeader(authorizeServices(withReflection(services), authorizer, node), node, options.clock)
 }
 
 /** Returns the procedures as a server for gRPC needs them. */
