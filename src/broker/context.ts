@@ -2,7 +2,6 @@
  * Defines what request handlers see: the parts of the broker, the client's connection, and the request
  * itself.
  */
-
 import type { BufferRef } from '../base/buffer-pool.ts'
 import type { Clock, TurnBudget } from '../base/clock.ts'
 import type { Logger } from '../base/logger.ts'
@@ -195,6 +194,8 @@ export interface Session {
    * broker has passed the request on.
    */
   suspend?(): () => void
+  /** Whether the client has gone, although requests that it has sent may still start. */
+  readonly isDisconnected?: boolean
 }
 
 /**

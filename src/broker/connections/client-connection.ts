@@ -141,7 +141,7 @@ export class ClientConnection implements Session, WatchedConnection {
   #isEnding = false
   #suspensions = 0
   /** Whether the socket is closed, but requests that arrived before are still to be started. */
-  #isDisconnected = false
+  isDisconnected = false
   #requests: ConnectionRequests
   readonly #responses: ConnectionResponses
   readonly #watch: ConnectionWatch
@@ -352,7 +352,7 @@ export class ClientConnection implements Session, WatchedConnection {
       this.#busySince = this.#options.clock.mono()
       this.#freeFrameOfWaiter()
       this.#startNext(true)
-      if (this.#isDisconnected) this.disconnected()
+      if (this.isDisconnected) this.disconnected()
       else this.#resumeIfRoom()
     }
   }
@@ -420,7 +420,7 @@ export class ClientConnection implements Session, WatchedConnection {
    */
   #flush(): void {
     this.#isFlushing = false
-    if (this.isClosed || this.#isDisconnected) return
+    if (this.isClosed || this.isDisconnected) return
     let done = 0
     const now = this.#options.clock.mono()
     this.#busySince = now
@@ -540,7 +540,7 @@ export class ClientConnection implements Session, WatchedConnection {
    * its requests still start if only the broker has delayed them.
    */
   disconnected(): void {
-    this.#isDisconnected = true
+    this.isDisconnected = true
     if (this.#suspensions === 0 || !this.#slots.some(({ handler }) => handler?.overlaps)) this.closed()
   }
 

@@ -36,7 +36,7 @@ import {
 } from '../../protocol/record-batch.ts'
 import type { RequestOf, ResponseOf } from '../../protocol/schema.ts'
 import { Operation } from '../../security/acl.ts'
-import type { RequestContext, Session } from '../context.ts'
+import type { RequestContext } from '../context.ts'
 import { requireTopicIdRight, requireTopicRight } from '../requests/access.ts'
 import { currentLeaderOf, endpointsOf } from '../requests/current-leader.ts'
 import { handler } from '../requests/handler.ts'
@@ -51,9 +51,6 @@ type ProduceResponse = ResponseOf<typeof Produce>
 const STEP_BATCHES = 128
 const STEP_BYTES = 8 << 20
 
-/** For each connection with a request in steps: resolves when all batches so far have begun. */
-const beginning = new WeakMap<Session, Promise<void>>()
-
 export const produce = handler(Produce, {
   versions: [0, 13],
   refusedBelow: 3,
@@ -62,8 +59,7 @@ export const produce = handler(Produce, {
   handle(request, context) {
     const count = request.topicData.reduce(addBatchCount, 0)
     const topics = count > 1 ? withoutRepeats(request.topicData) : request.topicData
-    if (count > STEP_BATCHES || context.bytes > STEP_BYTES || beginning.has(context.session))
-      return produceInSteps(request, topics, context)
+    if (count > STEP_BATCHES || context.bytes > STEP_BYTES) return produceInSteps(request, topics, context)
     const isPlain = count === 1 && isUncompressed(topics[0]!.partitionData[0]?.records)
     const budget = isPlain ? undefined : newBudget(request, context)
     const appends: Append[] = []
@@ -127,18 +123,16 @@ async function produceInSteps(
   const budget = newBudget(request, context)
   const responses: ProduceTopicResult[] = []
   const pending: Promise<void>[] = []
-  const earlier = beginning.get(session)
-  const begun = Promise.withResolvers<void>()
-  beginning.set(session, begun.promise)
+  let resume: (() => void) | undefined
   ref?.retain()
   try {
-    if (earlier) await earlier
     let [batches, bytes] = [0, 0]
     for (const topic of topics) {
       const partitionResponses: ProducePartitionResult[] = []
       responses.push({ name: topic.name, topicId: topic.topicId, partitionResponses })
       for (const data of topic.partitionData) {
         if (batches >= STEP_BATCHES || bytes >= STEP_BYTES) {
+          resume ??= session.suspend?.()
           await broker.cluster.partitions.validator.pause(budget)
           batches = bytes = 0
         }
@@ -152,8 +146,7 @@ async function produceInSteps(
     }
   } finally {
     ref?.release()
-    if (beginning.get(session) === begun.promise) beginning.delete(session)
-    begun.resolve()
+    resume?.()
   }
   await Promise.all(pending)
   return request.acks === 0 ? closeIfRefused(responses) : answerWith(responses, throttleTimeMs, context)

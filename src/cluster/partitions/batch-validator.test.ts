@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { batchOfHeaders, countWalkedItems } from '../../../test/support/dense-batches.ts'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { PLAIN_RULES } from '../../../test/support/partition-rules.ts'
 import { SeededRandom } from '../../base/random.ts'
@@ -8,6 +9,7 @@ import { codecOf, maxTimestampOf, RECORD_COUNT_AT, stampCrc } from '../../protoc
 import { findDamage } from '../../protocol/record-batch-check.ts'
 import type { RecordInput } from '../../protocol/record-writer.ts'
 import { BatchValidator, type StorageRules } from './batch-validator.ts'
+import { ProduceBudget } from './produce-budget.ts'
 
 const NOW = 1_700_000_000_000
 const compressions = (Object.keys(Compression) as CompressionName[]).filter(name => name !== 'none')
@@ -92,6 +94,27 @@ test('validates small batches at once, and large ones in another thread', () => 
   const zeros = buildBatch([{ value: Buffer.alloc(900_000) }], { compression: 'zstd' })
   expect(zeros.length).toBeLessThan(1_000)
   expect(validate(zeros)).toBeInstanceOf(Promise)
+})
+
+test('batches that still wait when their client disconnects are not inflated', async () => {
+  const validator = new BatchValidator(new ManualClock())
+  const batch = batchOfHeaders(400_000)
+  const client = { isClosed: false }
+  const { items } = await countWalkedItems(async () => {
+    const all = Array.from({ length: 50 }, () =>
+      validator.validate(
+        batch,
+        PLAIN_RULES,
+        INFLATE_LIMITS,
+        Date.now(),
+        new ProduceBudget(batch.length, client),
+      ),
+    )
+    await Promise.race(all)
+    client.isClosed = true
+    await Promise.allSettled(all)
+  })
+  expect(items).toBeLessThan(5 * 400_000)
 })
 
 test('an error for a batch that inflates beyond the limit names the limit', async () => {

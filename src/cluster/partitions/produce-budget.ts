@@ -20,21 +20,26 @@ export function workOf(inflatedBytes: number, recordsAndHeaders: number): number
   return inflatedBytes + WORK_PER_ITEM * recordsAndHeaders
 }
 
+interface Client {
+  readonly isClosed: boolean
+  readonly isDisconnected?: boolean
+}
+
 export class ProduceBudget {
   readonly requestBytes: number
   spent = 0
-  readonly #client: { readonly isClosed: boolean } | undefined
+  readonly #client: Client | undefined
   #deferred: Semaphore | undefined
   #refusal: KafkaError | undefined
 
   /** The budget ends when `client` disconnects, so that nobody can leave a backlog behind. */
-  constructor(requestBytes: number, client?: { readonly isClosed: boolean }) {
+  constructor(requestBytes: number, client?: Client) {
     this.#client = client
     this.requestBytes = requestBytes
   }
 
   get isAbandoned(): boolean {
-    return this.#client?.isClosed === true
+    return this.#client?.isClosed === true || this.#client?.isDisconnected === true
   }
 
   /** Throws if nothing is left for another batch. */
