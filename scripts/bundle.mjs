@@ -153,6 +153,17 @@ const lazyBuiltins = {
     }),
 }
 
+/** asn1js has only ES modules, so the CommonJS files load a converted copy of it. */
+const withAsn1Copy = {
+  name: 'with-asn1-copy',
+  renderChunk: code => code.replace('("asn1js")', '("./asn1js.cjs")'),
+}
+
+function bundleAsn1Copy(folder) {
+  const output = { file: join(folder, 'commonjs', 'asn1js.cjs'), format: 'cjs', strict: true, ...lean }
+  return build({ ...options, input: fileURLToPath(import.meta.resolve('asn1js')), output })
+}
+
 export async function bundle(folder) {
   const modules = {
     input: sourcesOf([...imported, ...programs, 'node-version']),
@@ -178,17 +189,19 @@ export async function bundle(folder) {
       chunkFileNames: '[name].cjs',
       // jest supports `import()` only if Node runs with `--experimental-vm-modules`.
       dynamicImportInCjs: false,
-      plugins: [beyondModuleMocks],
+      plugins: [beyondModuleMocks, withAsn1Copy],
     },
   }
-  const [{ output }] = await Promise.all([
+  const [{ output }, asn1] = await Promise.all([
     bundlePackage(commonjs),
+    bundleAsn1Copy(folder),
     bundlePackage(modules),
     ...standalonePrograms.map(name => bundleAlone(name, folder)),
     bundleConsole(join(folder, 'console')),
   ])
   const ofConsole = ['preact', 'uplot'].map(name => join(root, 'node_modules', name))
-  writeLicenses(folder, [...output.flatMap(({ moduleIds = [] }) => moduleIds), ...ofConsole])
+  const copied = [...output, ...asn1.output].flatMap(({ moduleIds = [] }) => moduleIds)
+  writeLicenses(folder, [...copied, ...ofConsole])
   for (const chunk of output.filter(({ isEntry, name }) => isEntry && required.includes(name)))
     writeFileSync(join(folder, 'commonjs', `${chunk.name}.d.cts`), commonjsTypes(chunk))
 }

@@ -40,7 +40,7 @@ const END_OF_CONTENTS_BYTES = 2
 
 let library: typeof Asn1 | undefined
 
-/** Loads the parser, which takes 40 ms. A test runner's own `require` could not load its ES modules. */
+/** Loads the parser, which takes 40 ms. */
 export function loadAsn1(): typeof Asn1 {
   library ??= createRequire(import.meta.url)('asn1js') as typeof Asn1
   return library
@@ -48,8 +48,9 @@ export function loadAsn1(): typeof Asn1 {
 
 /** Returns the first value in the bytes. */
 export function readDer(bytes: Buffer, valuesMax = VALUES_MAX): DerValue {
+  const { fromBER } = loadAsn1()
   try {
-    const { offset, result } = loadAsn1().fromBER(bytes, { maxNodes: valuesMax, parseEmbedded: false })
+    const { offset, result } = fromBER(bytes, { maxNodes: valuesMax, parseEmbedded: false })
     if (offset < 0) throw new Error(result.error)
     return toValue(result)
   } catch (cause) {
