@@ -282,6 +282,7 @@ describe('the world outside is handed in:', () => {
     { what: 'node:dns', in: [/^src\/base\/node\//] },
     { what: 'node:dns/promises', in: [/^src\/base\/node\//] },
     { what: 'node:os', in: [/^src\/base\/node\//] },
+    { what: 'node:v8', in: [/^src\/base\/node\//] },
     { what: 'node:sqlite', in: [/^src\/base\/node\//] },
     // `loggerhead start --nodes` runs each broker of a cluster in its own process, and `loggerhead kv` runs
     // the programs that its user names. Nothing else starts programs.

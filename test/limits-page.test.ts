@@ -98,11 +98,15 @@ test('fixed limits have the values of the source', () => {
     ],
     'length of the value of a setting': ['src/broker/settings/alter.ts', 'VALUE_LENGTH_MAX = 32_767'],
     'characters in all settings of one topic or other resource': [
-      'src/cluster/controller/controller.ts',
+      'src/cluster/controller/limits.ts',
       'CONFIGS_LENGTH_MAX = 256 << 10',
     ],
-    'groups, client metrics and brokers with settings': [
-      'src/cluster/controller/controller.ts',
+    'memory for all settings, at two bytes for each character': [
+      'src/cluster/controller/limits.ts',
+      'CONFIGS_BYTES = 32 << 20',
+    ],
+    'groups and client metrics with settings': [
+      'src/cluster/controller/limits.ts',
       'CONFIG_RESOURCES_MAX = 10_000',
     ],
     'offsets of one group in the console': ['src/broker/insight/group-lists.ts', 'POSITIONS_MAX = 10_000'],
@@ -180,6 +184,14 @@ test('fixed limits have the values of the source', () => {
     ],
     'unknown tagged fields in one place of a request': ['src/protocol/reader.ts', 'UNKNOWN_TAGS_MAX = 64'],
     'client quotas': ['src/cluster/controller/client-quota-alteration.ts', 'CLIENT_QUOTAS_MAX = 10_000'],
+    'characters in the names of one client quota': [
+      'src/cluster/controller/client-quota-alteration.ts',
+      'NAMES_LENGTH_MAX = 1_000',
+    ],
+    'granted roles and permissions of the key-value store, with 256 bytes more for each': [
+      'src/kv/access/access-command.ts',
+      'GRANTS_BYTES_MAX = 16 << 20',
+    ],
     'names in the certificate from ACME': [
       'src/broker/settings/security/certificate-settings.ts',
       'ACME_NAMES_MAX = 25',

@@ -3,10 +3,14 @@
  *
  * Checks what a broker keeps in memory after work that it repeats for its whole life.
  */
+
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { expect, test } from 'vitest'
 import { nextTurn } from '../src/base/clock.ts'
+import { TelemetrySeries } from '../src/broker/telemetry/telemetry-series.ts'
+import { EndTxn } from '../src/protocol/messages/end-txn.ts'
+import { FindCoordinator } from '../src/protocol/messages/find-coordinator.ts'
 import { Unsynced } from '../src/storage/log/unsynced.ts'
 import { createTopic, startLiveBroker } from './support/live-broker.ts'
 import { ManualClock } from './support/manual-clock.ts'
@@ -44,4 +48,27 @@ test("partitions that were created at different times keep none of Node's pools 
   }
   await create('warm', 5)
   expect((await retainedBy('arrayBuffers', () => create('t', 200))) / 200).toBeLessThan(Buffer.poolSize / 2)
+})
+
+test("the labels of clients' metrics keep nothing of the long texts from which they were cut", async () => {
+  const series = new TelemetrySeries(1_000)
+  const bytes = await retainedBy('heapUsed', async () => {
+    for (let index = 0; index < 100; index++) {
+      const attributes = [['label', Buffer.alloc(500_000, `${index}`).toString()] as const]
+      series.replace(`${index}`, {}, [{ name: 'm', kind: 'gauge', value: 1, attributes }])
+    }
+  })
+  expect([series.count, bytes < 5 << 20]).toEqual([100, true])
+})
+
+test('a coordinator keeps only a few of the long transactional ids that clients have named', async () => {
+  const { client } = await startLiveBroker({ config: { 'transaction.state.log.num.partitions': 1 } })
+  await client.request(FindCoordinator, 4, { keyType: 1, coordinatorKeys: ['any'] })
+  const bytes = await retainedBy('heapUsed', async () => {
+    for (let index = 0; index < 500; index++) {
+      const transactionalId = `${index}`.padEnd(32_000)
+      await client.request(EndTxn, 3, { transactionalId, producerId: 1, producerEpoch: 0, committed: true })
+    }
+  })
+  expect(bytes).toBeLessThan(5 << 20)
 })

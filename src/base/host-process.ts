@@ -44,6 +44,8 @@ export interface HostProcess {
    * it.
    */
   readonly openFilesMax: number | undefined
+  /** The size of the JavaScript heap at which the process aborts. */
+  readonly heapBytesMax: number
   /** Returns the IP addresses that the network interfaces of the machine have now. */
   ipAddresses(): string[]
   usage(): ProcessUsage

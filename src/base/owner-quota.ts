@@ -47,3 +47,10 @@ export class OwnerQuota {
 export function isFairShare(held: number, free: number): boolean {
   return Math.floor(held / HELD_PER_FREE) <= free
 }
+
+/**
+ * Returns whether an owner may add one item to a short list, of which `holders` has the user of each item.
+ */
+export function hasRoomAmong(holders: readonly string[], owner: Owner, limit: number): boolean {
+  return isFairShare(holders.filter(holder => holder === owner).length + 1, limit - holders.length - 1)
+}

@@ -407,7 +407,12 @@ function openGroups(
   const serveOwn = (frame: Buffer) => serveAsBroker(start.dispatcher!, frame)
   const world = { config, clock, time, random, logger, limitHits, rebalances }
   const parts = { cluster, settings, engines, internalTopics, topicCreation, askController, serveOwn }
-  const { close, ...coordinators } = openCoordinators({ ...world, ...parts, authorizer: opened.authorizer })
+  const { close, ...coordinators } = openCoordinators({
+    ...world,
+    ...parts,
+    authorizer: opened.authorizer,
+    host: start.host,
+  })
   stops.push(close)
   return coordinators
 }

@@ -10,6 +10,7 @@
  */
 
 import { type Clock, pause, type Timer, TurnBudget } from '../base/clock.ts'
+import type { Owner } from '../base/owner-quota.ts'
 import type { Random } from '../base/random.ts'
 import type { RetentionClock } from '../base/retention-clock.ts'
 import { errorCodeOf } from '../protocol/error-code-of.ts'
@@ -78,7 +79,12 @@ import type { TopicDirectory } from './groups/topic-directory.ts'
 import { appendErrorCode, CoordinatorRuntime } from './runtime.ts'
 
 /** The client that sends a request. */
-export interface GroupRequestContext {
+interface Owned {
+  /** The user towards whose share of the limits a new group counts. */
+  owner?: Owner
+}
+
+export interface GroupRequestContext extends Owned {
   version: number
   clientId: string
   /** Address in Kafka's format, such as `/127.0.0.1`. */
@@ -191,7 +197,7 @@ export class GroupCoordinator {
 
   async #join(
     request: RequestOf<typeof JoinGroup>,
-    { version, clientId, clientHost }: GroupRequestContext,
+    { version, clientId, clientHost, owner }: GroupRequestContext,
   ): Promise<JoinResponse> {
     const { groupId, memberId, sessionTimeoutMs } = request
     const { groupMinSessionTimeoutMs, groupMaxSessionTimeoutMs } = this.#settings
@@ -211,7 +217,8 @@ export class GroupCoordinator {
       supportsSkippingAssignment: version >= 9,
     }
     try {
-      return await serveJoin(this.#require(groupId), groupId, input)
+      const partition = this.#require(groupId)
+      return await partition.serveFor(owner, groupId, () => serveJoin(partition, groupId, input))
     } catch (error) {
       return refusedJoin(appendErrorCode(error), memberId)
     }
@@ -264,31 +271,45 @@ export class GroupCoordinator {
   }
 
   /** Rejects with the error for the client, as `streamsHeartbeat` and `describeTopology` do. */
-  async consumerHeartbeat(sent: ConsumerHeartbeat, client: ConsumerClient & { version: number }) {
+  async consumerHeartbeat(sent: ConsumerHeartbeat, client: ConsumerClient & Owned & { version: number }) {
     // From version 1 on, the client chooses its member id.
     const needsId = client.version === 0 && sent.memberId === '' && sent.memberEpoch === 0
     const request = needsId ? { ...sent, memberId: memberUuid(this.#random) } : sent
     requireValidConsumerHeartbeat(request, this.#settings.consumerAssignors)
-    return await this.#inTurn(request.groupId, partition =>
-      serveConsumerHeartbeat(partition, request, client),
+    return await this.#inTurn(
+      request.groupId,
+      partition => serveConsumerHeartbeat(partition, request, client),
+      client.owner,
     )
   }
 
-  async streamsHeartbeat(request: StreamsHeartbeat, client: StreamsClient) {
+  async streamsHeartbeat(request: StreamsHeartbeat, client: StreamsClient & Owned) {
     requireValidStreamsHeartbeat(request, client)
-    return await this.#inTurn(request.groupId, partition => serveStreamsHeartbeat(partition, request, client))
+    return await this.#inTurn(
+      request.groupId,
+      partition => serveStreamsHeartbeat(partition, request, client),
+      client.owner,
+    )
   }
 
-  async shareHeartbeat(request: ShareHeartbeat, client: ShareClient) {
+  async shareHeartbeat(request: ShareHeartbeat, client: ShareClient & Owned) {
     requireValidShareHeartbeat(request)
-    return await this.#inTurn(request.groupId, partition => serveShareHeartbeat(partition, request, client))
+    return await this.#inTurn(
+      request.groupId,
+      partition => serveShareHeartbeat(partition, request, client),
+      client.owner,
+    )
   }
 
   /** Serves a request for the offsets of a share group, with a function of `share/share-requests`. */
-  async shareOffsets<T>(groupId: string, serve: (partition: GroupPartition) => Promise<T> | T): Promise<T> {
+  async shareOffsets<T>(
+    groupId: string,
+    serve: (partition: GroupPartition) => Promise<T> | T,
+    owner?: Owner,
+  ): Promise<T> {
     if (groupId === '') throw new KafkaError('INVALID_GROUP_ID', 'The group id is empty.')
     await this.#inTurn(groupId, async partition => await partition.confirm())
-    return await this.#inTurn(groupId, async partition => await serve(partition))
+    return await this.#inTurn(groupId, async partition => await serve(partition), owner)
   }
 
   async describeTopology(request: RequestOf<typeof StreamsGroupTopologyDescriptionUpdate>): Promise<void> {
@@ -309,7 +330,7 @@ export class GroupCoordinator {
 
   async commitOffsets(
     request: RequestOf<typeof OffsetCommit>,
-    { version }: Pick<GroupRequestContext, 'version'>,
+    { version, owner }: Pick<GroupRequestContext, 'version' | 'owner'>,
   ): Promise<ResponseOf<typeof OffsetCommit>> {
     const { groupId, memberId, groupInstanceId, generationIdOrMemberEpoch: generationId } = request
     const now = this.#clock.wall()
@@ -318,10 +339,10 @@ export class GroupCoordinator {
       const partition = this.#require(groupId)
       const claim = { memberId, groupInstanceId, generationId }
       const commit = { isTransactional: false, knowsEpochs: version >= 9, partitions: plan.partitions }
-      const committer = partition.requireCommitter(groupId, claim, commit)
-      if (typeof committer === 'number') return commitAnswer(request, committer, plan.errorCodes)
-      if (plan.records.length > 0) await partition.appendOffsets(committer, plan.records)
-      return commitAnswer(request, ErrorCode.NONE, plan.errorCodes)
+      const errorCode = await partition.serveFor(owner, groupId, () =>
+        partition.commit(groupId, claim, commit, plan.records),
+      )
+      return commitAnswer(request, errorCode, plan.errorCodes)
     } catch (error) {
       return commitAnswer(request, commitErrorCode(error), plan.errorCodes)
     }
@@ -333,7 +354,7 @@ export class GroupCoordinator {
    */
   async commitInTransaction(
     request: RequestOf<typeof TxnOffsetCommit>,
-    { version }: Pick<GroupRequestContext, 'version'>,
+    { version, owner }: Pick<GroupRequestContext, 'version' | 'owner'>,
     admit: () => Promise<void> | undefined,
   ): Promise<ResponseOf<typeof TxnOffsetCommit>> {
     const { groupId, memberId, groupInstanceId, generationIdOrMemberEpoch: generationId } = request
@@ -350,11 +371,10 @@ export class GroupCoordinator {
       const partition = this.#require(groupId)
       const claim = { memberId, groupInstanceId, generationId }
       const commit = { isTransactional: true, knowsEpochs: version >= 6, partitions: plan.partitions }
-      const committer = partition.requireCommitter(groupId, claim, commit)
-      if (typeof committer === 'number') return commitAnswer(wanted, committer, plan.errorCodes)
-      if (plan.records.length > 0)
-        await partition.appendOffsets(committer, plan.records, { producerId, producerEpoch })
-      return commitAnswer(wanted, ErrorCode.NONE, plan.errorCodes)
+      const errorCode = await partition.serveFor(owner, groupId, () =>
+        partition.commit(groupId, claim, commit, plan.records, { producerId, producerEpoch }),
+      )
+      return commitAnswer(wanted, errorCode, plan.errorCodes)
     } catch (error) {
       return commitAnswer(wanted, commitErrorCode(error), plan.errorCodes)
     }
@@ -452,9 +472,14 @@ export class GroupCoordinator {
    * Serves a heartbeat in the first turn of the event loop that has time left. In a rebalance, hundreds of
    * members get their responses together, and so their next heartbeats arrive together.
    */
-  async #inTurn<T>(groupId: string, serve: (partition: GroupPartition) => Promise<T>): Promise<T> {
+  async #inTurn<T>(
+    groupId: string,
+    serve: (partition: GroupPartition) => Promise<T>,
+    owner?: Owner,
+  ): Promise<T> {
     for (let next = this.#budget.pause(); next; next = this.#budget.pause()) await next
-    return await serve(this.#require(groupId)).catch(forMembers)
+    const partition = this.#require(groupId)
+    return await partition.serveFor(owner, groupId, () => serve(partition)).catch(forMembers)
   }
 
   async #fetchGroup(

@@ -8,6 +8,7 @@
 
 import type { Clock, Timer } from '../base/clock.ts'
 import { LinearPattern, PatternError } from '../base/linear-pattern.ts'
+import { isFairShare, type Owner } from '../base/owner-quota.ts'
 import type { RetentionClock } from '../base/retention-clock.ts'
 import { ErrorCode, KafkaError } from '../protocol/errors.ts'
 import { GROUP_TOPIC } from '../protocol/internal/topic-names.ts'
@@ -75,7 +76,7 @@ export class TransactionCoordinator {
   constructor(options: TransactionCoordinatorOptions) {
     this.#options = options
     const { clock, logger } = options
-    const world = { ...options.world, requireRoom: () => this.#requireRoom() }
+    const world = { ...options.world, requireRoom: this.#requireRoom.bind(this) }
     this.#runtime = new CoordinatorRuntime({
       kind: 'transactions',
       clock,
@@ -102,7 +103,7 @@ export class TransactionCoordinator {
 
   async initProducerId(
     request: RequestOf<typeof InitProducerId>,
-    { version }: { version: number },
+    { version, owner }: { version: number; owner?: Owner },
   ): Promise<ResponseOf<typeof InitProducerId>> {
     const { transactionalId, transactionTimeoutMs: timeoutMs, producerId, producerEpoch } = request
     try {
@@ -110,7 +111,11 @@ export class TransactionCoordinator {
       if (timeoutMs <= 0 || timeoutMs > this.#options.settings.timeoutMsMax)
         throw new KafkaError('INVALID_TRANSACTION_TIMEOUT')
       const present = producerId === NO_PRODUCER_ID ? undefined : { producerId, producerEpoch }
-      const producer = await this.#require(transactionalId).register(transactionalId, { timeoutMs, present })
+      const producer = await this.#require(transactionalId).register(
+        transactionalId,
+        { timeoutMs, present },
+        owner,
+      )
       return { errorCode: ErrorCode.NONE, ...idOf(producer) }
     } catch (error) {
       return { errorCode: errorCodeFor(error, version >= 4), producerEpoch: -1 }
@@ -288,11 +293,15 @@ export class TransactionCoordinator {
   }
 
   /** Throws an error after which clients try again, until other transactions have ended. */
-  #requireRoom(): void {
+  #requireRoom(owner: Owner, growth: number): void {
     const { partitionsMax, onLimit } = this.#options.settings
-    let size = 0
-    for (const { openSize } of this.#runtime.coordinators()) size += openSize
-    if (size < partitionsMax) return
+    let used = growth
+    let held = growth
+    for (const { openSize } of this.#runtime.coordinators()) {
+      used += openSize.used
+      held += openSize.heldBy(owner)
+    }
+    if (isFairShare(held, partitionsMax - used)) return
     onLimit()
     throw new KafkaError('COORDINATOR_NOT_AVAILABLE', 'the open transactions have too many partitions')
   }

@@ -202,6 +202,7 @@ function idleProcessOn(machineName: string): HostProcess {
   return {
     machineName,
     openFilesMax: undefined,
+    heapBytesMax: 4 * 2 ** 30,
     ipAddresses: () => [machineName],
     usage: () => usage,
     loopTimes: () => ({ activeMs: 0, idleMs: 0 }),

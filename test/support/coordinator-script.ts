@@ -59,7 +59,7 @@ export class CoordinatorScript implements Stage {
   /** Whether the cluster's feature level allows the new protocols. */
   hasNewProtocols = true
   /** The memory for groups of the next coordinator. */
-  memoryBytes = GROUP_SETTINGS.memoryBytes
+  memoryBytes = GROUP_SETTINGS.memoryBytes()
   #settings = { ...STREAMS_SETTINGS, initialRebalanceDelayMs: 0, policy: 'bidirectional' }
   #lines: string[] = []
   #shownRecords = 0
@@ -133,7 +133,7 @@ export class CoordinatorScript implements Stage {
       consumerSettingsOf: () => this.#settings,
       shareSettingsOf: () => this.#settings,
       streamsSettingsOf: () => this.#settings,
-      memoryBytes: this.memoryBytes,
+      memoryBytes: () => this.memoryBytes,
       allowsType: type => type === 'classic' || this.hasNewProtocols,
     }
     const { clock, log, topics } = this

@@ -19,12 +19,20 @@ type IntervalHistogram = ReturnType<typeof monitorEventLoopDelay>
 let loopDelay: IntervalHistogram | undefined
 
 export class NodeHostProcess implements HostProcess {
+  #heapBytesMax: number | undefined
+
   get machineName(): string {
     return hostname()
   }
 
   get openFilesMax(): number | undefined {
     return numberIn(readText('/proc/self/limits'), /^Max open files\s+(\d+)/m)
+  }
+
+  get heapBytesMax(): number {
+    // A start does not need this module.
+    this.#heapBytesMax ??= process.getBuiltinModule('node:v8').getHeapStatistics().heap_size_limit
+    return this.#heapBytesMax
   }
 
   ipAddresses(): string[] {

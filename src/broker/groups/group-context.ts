@@ -1,6 +1,8 @@
 /** Converts the context of a request to the form that the group coordinator uses. */
+
 import type { GroupRequestContext } from '../../coordinator/group-coordinator.ts'
 import { Operation, ResourceType } from '../../security/acl.ts'
+import { ownerOf } from '../../security/authorizer.ts'
 import type { RequestContext } from '../context.ts'
 import { isAllowedOnTopic, isGranted, isGrantedOnTopic } from '../requests/access.ts'
 
@@ -11,5 +13,11 @@ export function groupContextOf(context: RequestContext): GroupRequestContext {
     topic: (name: string, isNamed: boolean) =>
       (isNamed ? isGrantedOnTopic : isAllowedOnTopic)(context, Operation.DESCRIBE, name),
   }
-  return { version, clientId: clientId ?? '', clientHost: session.clientHost, visible }
+  return {
+    version,
+    clientId: clientId ?? '',
+    clientHost: session.clientHost,
+    visible,
+    owner: ownerOf(session.user),
+  }
 }

@@ -2,11 +2,13 @@
  * AlterShareGroupOffsets: sets the start offsets of a share group without members, and forgets its delivery
  * counts. Creates the group if necessary. An offset may be beyond the end of the log.
  */
+
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { alterShareOffsets } from '../../coordinator/groups/share/share-requests.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { AlterShareGroupOffsets } from '../../protocol/messages/alter-share-group-offsets.ts'
 import { ZERO_UUID } from '../../protocol/schema.ts'
+import { ownerOf } from '../../security/authorizer.ts'
 import { offersProtocol } from '../groups/group-access.ts'
 import { handler } from '../requests/handler.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
@@ -18,7 +20,7 @@ const noSuchPartition = (topic: string, index: number) =>
 export const alterShareGroupOffsets = handler(AlterShareGroupOffsets, {
   versions: [0, 0],
   isAdvertised: broker => offersProtocol(broker, 'share'),
-  async handle({ groupId, topics }, { broker }) {
+  async handle({ groupId, topics }, { broker, session }) {
     const { metadata } = broker.cluster
     const asked = topics.map(({ topicName, partitions }) => {
       const topic = metadata.findTopic(topicName)
@@ -31,8 +33,10 @@ export const alterShareGroupOffsets = handler(AlterShareGroupOffsets, {
     try {
       metadata.requireLevel(FeatureLevel.SHARE_GROUPS)
       const known = asked.flatMap(({ starts }) => starts.filter(({ exists }) => exists))
-      const errors = await broker.groups.shareOffsets(groupId, owner =>
-        alterShareOffsets(owner, groupId, known),
+      const errors = await broker.groups.shareOffsets(
+        groupId,
+        partition => alterShareOffsets(partition, groupId, known),
+        ownerOf(session.user),
       )
       const responses = asked.map(({ topicName, topicId, starts }) => {
         const partitions = starts.map(start => {

@@ -10,7 +10,7 @@
  * From v5, a client may name the cluster and the node that it expects. If its metadata is out of date and the
  * address now belongs to another broker, it learns so before it sends anything else (KIP-1242).
  */
-import { ErrorCode } from '../../protocol/errors.ts'
+import { clipped, ErrorCode } from '../../protocol/errors.ts'
 import { ApiVersions } from '../../protocol/messages/api-versions.ts'
 import { describeFeatures } from '../requests/features.ts'
 import { type Handler, handler } from '../requests/handler.ts'
@@ -29,7 +29,10 @@ export const apiVersions: Handler = handler(ApiVersions, {
     if (clusterId !== null && (clusterId !== broker.cluster.clusterId || nodeId !== broker.cluster.nodeId))
       return { errorCode: ErrorCode.REBOOTSTRAP_REQUIRED, apiKeys: [] }
     if (version >= 3) {
-      session.software = { name: request.clientSoftwareName, version: request.clientSoftwareVersion }
+      session.software = {
+        name: clipped(request.clientSoftwareName),
+        version: clipped(request.clientSoftwareVersion),
+      }
     }
     return {
       errorCode: ErrorCode.NONE,

@@ -6,9 +6,11 @@
  * gets the id of the producer before it, with a higher epoch. This fences the old one, and aborts its
  * transaction.
  */
+
 import { ErrorCode } from '../../protocol/errors.ts'
 import { InitProducerId } from '../../protocol/messages/init-producer-id.ts'
 import { Operation, ResourceType } from '../../security/acl.ts'
+import { ownerOf } from '../../security/authorizer.ts'
 import type { RequestContext } from '../context.ts'
 import { isAllowedOnCluster, isAllowedSomewhere, isGrantedOnCluster } from '../requests/access.ts'
 import { handler } from '../requests/handler.ts'
@@ -27,7 +29,10 @@ export const initProducerId = handler(InitProducerId, {
     if (transactionalId !== null) {
       try {
         requireTransactionRight(context, Operation.WRITE, transactionalId)
-        return await broker.transactions.initProducerId(request, context)
+        return await broker.transactions.initProducerId(request, {
+          version: context.version,
+          owner: ownerOf(context.session.user),
+        })
       } catch (error) {
         return { errorCode: wireErrorOf(error, broker).errorCode, producerEpoch: -1 }
       }

@@ -1,11 +1,13 @@
 /**
  * TxnOffsetCommit: stores offsets of a group that count when the producer commits its transaction (KIP-447).
  */
+
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import { GROUP_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { TxnOffsetCommit, type TxnOffsetCommitTopic } from '../../protocol/messages/txn-offset-commit.ts'
 import { Operation, ResourceType } from '../../security/acl.ts'
 import type { RequestContext } from '../context.ts'
+import { groupContextOf } from '../groups/group-context.ts'
 import { isBlobLog, isGranted, isGrantedOnTopic } from '../requests/access.ts'
 import { handler } from '../requests/handler.ts'
 import { requireTransactionRight } from '../requests/transaction-access.ts'
@@ -38,8 +40,10 @@ export const txnOffsetCommit = handler(TxnOffsetCommit, {
       return known === undefined || isGrantedOnTopic(context, Operation.READ, known)
     }
     const readable = topics.filter(isReadable)
-    const answer = await broker.groups.commitInTransaction({ ...request, topics: readable }, context, () =>
-      admit(request, context),
+    const answer = await broker.groups.commitInTransaction(
+      { ...request, topics: readable },
+      groupContextOf(context),
+      () => admit(request, context),
     )
     const found = new Map(readable.map((topic, i) => [topic, answer.topics[i]!]))
     const { TOPIC_AUTHORIZATION_FAILED } = ErrorCode

@@ -313,8 +313,10 @@ function registerLogs(metrics: Metrics, { config, cluster, groups, producers }: 
     config.value('loggerhead.groups.max'),
   )
   metrics.gauge('loggerhead_groups_bytes', 'Estimated memory of all groups.', () => groups.memory.usedBytes)
-  metrics.gauge('loggerhead_groups_bytes_max', 'The setting loggerhead.groups.memory.bytes.', () =>
-    config.value('loggerhead.groups.memory.bytes'),
+  metrics.gauge(
+    'loggerhead_groups_bytes_max',
+    'The setting loggerhead.groups.memory.bytes.',
+    () => groups.memory.limit,
   )
   metrics.gauge(
     'loggerhead_producer_ids',

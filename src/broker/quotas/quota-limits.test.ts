@@ -79,3 +79,9 @@ test('an address has its own quota or the default, in any notation', () => {
   set('2001:DB8::0001', null)
   expect(limits.connectionsFrom('2001:db8::1')?.limit).toBe(7)
 })
+
+test('the account of a client does not keep a long client id', () => {
+  const quotas = new ClientQuotas()
+  quotas.replay(entityOf(undefined, null), new Map([[KEY, 1]]))
+  expect(new QuotaLimits(quotas).find(KEY, 'u', 'c'.repeat(32_000))!.account.length).toBeLessThan(300)
+})

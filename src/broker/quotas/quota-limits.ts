@@ -11,6 +11,7 @@
  * Most requests look up a quota, so this must be fast. `QuotaLimits` therefore keeps the quotas in maps, and
  * updates the maps when the cluster's quotas change.
  */
+
 import { canonicalIp } from '../../base/ip-address.ts'
 import { QuotaKey } from '../../cluster/controller/client-quota-alteration.ts'
 import {
@@ -19,6 +20,7 @@ import {
   type ClientQuotas,
   QuotaEntityType,
 } from '../../cluster/metadata/client-quotas.ts'
+import { clipped } from '../../protocol/errors.ts'
 
 export type ClientQuotaKey = Exclude<
   (typeof QuotaKey)[keyof typeof QuotaKey],
@@ -29,7 +31,10 @@ export type ClientQuotaKey = Exclude<
 export interface Limit {
   /** The allowed usage in units per second. */
   readonly limit: number
-  /** The name of the account on which usage is counted. Clients with the same account share the quota. */
+  /**
+   * The name of the account on which usage is counted. Clients with the same account share the quota, as do
+   * very long client ids with the same beginning.
+   */
   readonly account: string
 }
 
@@ -127,13 +132,14 @@ class ClientLimits {
       if (!ofUser) continue
       // As in Kafka, a quota that depends on the client id does not apply to clients without an id.
       const ofBoth = clientId === '' ? undefined : (ofUser.get(clientId) ?? ofUser.get(null))
-      if (ofBoth !== undefined) return { limit: ofBoth, account: `both ${user.length} ${user} ${clientId}` }
+      if (ofBoth !== undefined)
+        return { limit: ofBoth, account: `both ${user.length} ${user} ${clipped(clientId)}` }
       const ofAll = ofUser.get(undefined)
       if (ofAll !== undefined) return { limit: ofAll, account: `user ${user}` }
     }
     if (clientId === '') return undefined
     const ofClients = this.#byUser.get(undefined)
     const limit = ofClients?.get(clientId) ?? ofClients?.get(null)
-    return limit === undefined ? undefined : { limit, account: `client ${clientId}` }
+    return limit === undefined ? undefined : { limit, account: `client ${clipped(clientId)}` }
   }
 }

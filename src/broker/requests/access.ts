@@ -11,14 +11,20 @@ import { KafkaError } from '../../protocol/errors.ts'
 import { SCHEMAS_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { CLUSTER_NAME, Operation, ResourceType } from '../../security/acl.ts'
 import type { Authorizer, Principal } from '../../security/authorizer.ts'
-import type { InternalTopics } from '../internal-topics/internal-topics.ts'
+
+/** The part of an internal topic's description that decides who may use it. */
+interface GuardedTopic {
+  readonly clients: 'as in Kafka' | 'administrators'
+  readonly isBlobLog?: boolean
+  readonly featureLevel?: number
+}
 
 /** The part of a request's context that tells who wants something. */
 export interface Asking {
   readonly broker: {
     readonly authorizer: Authorizer | undefined
     readonly cluster: Cluster
-    readonly internalTopics: InternalTopics
+    readonly internalTopics: { find(name: string): GuardedTopic | undefined }
   }
   readonly session: { readonly user: string; readonly clientHost: string; readonly isInternal: boolean }
 }

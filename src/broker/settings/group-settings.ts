@@ -6,6 +6,7 @@
  * `share.session.timeout.ms` is `group.share.session.timeout.ms`. Two more broker settings limit the value:
  * `group.share.min.session.timeout.ms` and `group.share.max.session.timeout.ms`.
  */
+import type { HostProcess } from '../../base/host-process.ts'
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { ConfigResource, type Metadata } from '../../cluster/metadata/metadata.ts'
 import type { GroupType } from '../../coordinator/groups/group.ts'
@@ -51,6 +52,7 @@ export const groupSettings: Readonly<Record<string, Setting>> = {
   'streams.rack.aware.assignment.tags': list(''),
 }
 
+const MEMORY = 'loggerhead.groups.memory.bytes'
 const KINDS = ['consumer', 'share', 'streams']
 
 /**
@@ -139,6 +141,7 @@ export const GROUP_LEVELS: Readonly<Record<GroupType, number>> = {
 /** Returns the settings of the group coordinator. `settings` are the broker's present ones. */
 export function coordinatorSettingsOf(parts: {
   config: Config
+  host: HostProcess
   settings: SettingsReader
   metadata: Metadata
   limitHits: { note: GroupSettings['onLimit'] }
@@ -160,7 +163,10 @@ export function coordinatorSettingsOf(parts: {
     groupStragglerDelayMs: isDev ? DEV_STRAGGLER_MS : straggler,
     batchBytesMax: config.value('message.max.bytes'),
     groupsMax: config.value('loggerhead.groups.max'),
-    memoryBytes: config.value('loggerhead.groups.memory.bytes'),
+    memoryBytes: () =>
+      config.isGiven(MEMORY)
+        ? config.value(MEMORY)
+        : Math.min(config.value(MEMORY), Math.floor(parts.host.heapBytesMax / 4)),
     onLimit: limit => limitHits.note(limit),
     onRebalanced: (type, ms) => rebalances.note(type, ms),
     allowsType: type => metadata.featureLevel >= GROUP_LEVELS[type],

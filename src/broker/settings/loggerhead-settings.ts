@@ -118,7 +118,7 @@ export const loggerheadSettings = {
   'loggerhead.groups.max': int(20_000, { min: 1, doc: 'Maximum number of consumer groups.' }),
   'loggerhead.groups.memory.bytes': long(536_870_912, {
     min: 1_048_576,
-    doc: 'Memory for the members, subscriptions and assignments of all groups. One group gets about half at most.',
+    doc: 'Memory for the members, subscriptions and assignments of all groups. One group gets about half at most. Unless you set it, it is at most a quarter of the heap.',
   }),
   'loggerhead.node.host': string(null, {
     pattern: { test: /^[\w.:-]{0,255}$/, allowed: 'up to 255 letters, digits, or any of -_.:' },

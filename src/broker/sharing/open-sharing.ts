@@ -4,6 +4,7 @@
  */
 
 import type { Clock } from '../../base/clock.ts'
+import type { HostProcess } from '../../base/host-process.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { ShareCoordinator } from '../../coordinator/share-coordinator.ts'
@@ -24,6 +25,7 @@ import { withNotices } from './state-notices.ts'
 
 export interface SharingParts {
   readonly clock: Clock
+  readonly host: HostProcess
   readonly logger: Logger
   readonly limitHits: LimitHits
   readonly cluster: Cluster
@@ -65,7 +67,7 @@ export function openSharing(parts: SharingParts) {
     states,
     groupCalls: withNotices(cluster, states, queues),
     queues,
-    sessions: new ShareSessions(settings.value('group.share.max.share.sessions')),
+    sessions: new ShareSessions(settings.value('group.share.max.share.sessions'), parts.host),
     offsets: new ShareOffsets(cluster, states, leaders, parts.confirmMetadata),
     close(): void {
       queues.close()

@@ -5,7 +5,10 @@
  * A session belongs to its connection. When either closes, the member's records are released, and that counts
  * as a delivery. It does not count if this broker closes the connection because it stops.
  */
+import type { HostProcess } from '../../base/host-process.ts'
+import { type Owner, OwnerQuota } from '../../base/owner-quota.ts'
 import { KafkaError, LimitError } from '../../protocol/errors.ts'
+import { ownerOf } from '../../security/authorizer.ts'
 import type { Queue } from './queue.ts'
 
 export const OPEN_EPOCH = 0
@@ -14,9 +17,14 @@ export const CLOSE_EPOCH = -1
 const SESSIONS_MAX = 'group.share.max.share.sessions'
 /** The number of partitions in all sessions together, for each session that the broker may have. */
 const PARTITIONS_PER_SESSION = 500
+/** The heap for each of these partitions. One takes about 256 bytes, so together they get an eighth. */
+const HEAP_BYTES_PER_PARTITION = 2_048
+/** A session can always have this many partitions, so that small sessions do not suffer from large ones. */
+const GUARANTEED_PARTITIONS = 50
 const INT32_MAX = 0x7fff_ffff
 
 export interface Connection {
+  readonly user: string
   onClose(run: () => void): () => void
 }
 
@@ -36,6 +44,7 @@ export function keyOf(topicId: string, index: number): string {
 export class ShareSession {
   readonly groupId: string
   readonly memberId: string
+  readonly owner: Owner
   /** In the order in which the next fetch looks at them. */
   readonly partitions = new Map<string, SessionPartition>()
   /** The queues of former partitions, in which the member may still have locks. */
@@ -47,7 +56,8 @@ export class ShareSession {
   connection: Connection | undefined
   stopListening = () => {}
 
-  constructor(groupId: string, memberId: string) {
+  constructor(groupId: string, memberId: string, owner: Owner) {
+    this.owner = owner
     this.groupId = groupId
     this.memberId = memberId
   }
@@ -56,10 +66,13 @@ export class ShareSession {
 export class ShareSessions {
   readonly #sessions = new Map<string, ShareSession>()
   readonly #sessionsMax: number
-  #partitions = 0
+  readonly #host: HostProcess
+  readonly #counts = new OwnerQuota()
+  readonly #partitions = new OwnerQuota()
   #isStopping = false
 
-  constructor(sessionsMax: number) {
+  constructor(sessionsMax: number, host: HostProcess) {
+    this.#host = host
     this.#sessionsMax = sessionsMax
   }
 
@@ -76,8 +89,11 @@ export class ShareSessions {
     const name = nameOf(groupId, memberId)
     const old = this.#sessions.get(name)
     if (old) this.#end(old)
-    if (this.#sessions.size >= this.#sessionsMax) throw this.#full(`${this.#sessions.size} share sessions`)
-    const session = new ShareSession(groupId, memberId)
+    const owner = ownerOf(connection.user)
+    if (!this.#counts.allows(owner, 1, this.#sessionsMax))
+      throw this.#full(`${this.#sessions.size} share sessions`)
+    const session = new ShareSession(groupId, memberId, owner)
+    this.#counts.add(owner, 1)
     if (old) session.formerQueues = old.formerQueues
     this.#sessions.set(name, session)
     this.#bind(session, connection)
@@ -105,21 +121,20 @@ export class ShareSessions {
   add(session: ShareSession, topicId: string, index: number): void {
     const key = keyOf(topicId, index)
     if (session.partitions.has(key)) return
-    // Sessions with few partitions must not suffer from those with many.
-    const isLarge = session.partitions.size >= PARTITIONS_PER_SESSION
-    if (isLarge && this.#partitions >= PARTITIONS_PER_SESSION * this.#sessionsMax) {
+    const isLarge = session.partitions.size >= GUARANTEED_PARTITIONS
+    if (isLarge && !this.#partitions.allows(session.owner, 1, this.#partitionsMax)) {
       void this.close(session)
-      throw this.#full(`${this.#partitions} partitions in share sessions`)
+      throw this.#full(`${this.#partitions.used} partitions in share sessions`)
     }
     session.partitions.set(key, { topicId, index, queue: undefined, isNews: true })
-    this.#partitions++
+    this.#partitions.add(session.owner, 1)
   }
 
   forget(session: ShareSession, key: string): void {
     const queue = session.partitions.get(key)?.queue
     if (queue?.core?.ranges.sizes.acquired) session.formerQueues.set(key, queue)
     queue?.release()
-    if (session.partitions.delete(key)) this.#partitions--
+    if (session.partitions.delete(key)) this.#partitions.add(session.owner, -1)
   }
 
   /** Ends a session, and releases its records. Resolves when that is durable, or has failed. */
@@ -144,6 +159,13 @@ export class ShareSessions {
     this.#isStopping = true
   }
 
+  get #partitionsMax(): number {
+    return Math.min(
+      PARTITIONS_PER_SESSION * this.#sessionsMax,
+      this.#host.heapBytesMax / HEAP_BYTES_PER_PARTITION,
+    )
+  }
+
   #bind(session: ShareSession, connection: Connection): void {
     session.stopListening()
     session.connection = connection
@@ -154,6 +176,7 @@ export class ShareSessions {
 
   #end(session: ShareSession): void {
     session.isOver = true
+    this.#counts.add(session.owner, -1)
     session.stopListening()
     this.#sessions.delete(nameOf(session.groupId, session.memberId))
     for (const key of session.partitions.keys()) this.forget(session, key)

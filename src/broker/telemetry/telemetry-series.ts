@@ -15,6 +15,11 @@ const PREFIX = 'kafka_client_'
 const NAME_LENGTH_MAX = 200
 const LABEL_NAME_LENGTH_MAX = 64
 const LABEL_LENGTH_MAX = 255
+/**
+ * The average length of a name with its labels for which there is room. A single series can have ten times
+ * that.
+ */
+const CHARACTERS_PER_SERIES = 600
 
 interface Series {
   readonly name: string
@@ -27,6 +32,7 @@ interface Series {
 export class TelemetrySeries {
   readonly max: number
   readonly #byClient = new Map<string, Map<string, Series>>()
+  #characters = 0
   count = 0
   leftOutCount = 0
 
@@ -59,6 +65,7 @@ export class TelemetrySeries {
 
   forget(clientInstanceId: string): void {
     this.count -= this.#byClient.get(clientInstanceId)?.size ?? 0
+    for (const key of this.#byClient.get(clientInstanceId)?.keys() ?? []) this.#characters -= key.length
     this.#byClient.delete(clientInstanceId)
   }
 
@@ -85,12 +92,13 @@ export class TelemetrySeries {
   }
 
   #keep(series: Map<string, Series>, key: string, one: Series): void {
-    if (this.count >= this.max) {
+    if (this.count >= this.max || this.#characters >= this.max * CHARACTERS_PER_SERIES) {
       this.leftOutCount++
       return
     }
     series.set(key, one)
     this.count++
+    this.#characters += key.length
   }
 }
 
@@ -100,11 +108,13 @@ function familyKind(kind: MetricPoint['kind']): Family['kind'] {
 
 function metricName(name: string): string {
   const short = name.startsWith(KAFKA_PREFIX) ? name.slice(KAFKA_PREFIX.length) : name
-  return PREFIX + short.slice(0, NAME_LENGTH_MAX).replaceAll(/[^a-zA-Z0-9_]/g, '_')
+  return PREFIX + truncated(short, NAME_LENGTH_MAX).replaceAll(/[^a-zA-Z0-9_]/g, '_')
 }
 
 function labelsOf({ attributes }: MetricPoint): Labels {
-  const named = attributes.map(([key, value]) => [labelName(key), value.slice(0, LABEL_LENGTH_MAX)] as const)
+  const named = attributes.map(
+    ([key, value]) => [labelName(key), truncated(value, LABEL_LENGTH_MAX)] as const,
+  )
   return Object.fromEntries(named)
 }
 
@@ -113,16 +123,21 @@ function labelsOf({ attributes }: MetricPoint): Labels {
  * names that begin with a digit. Such names get a prefix.
  */
 function labelName(key: string): string {
-  const name = key.slice(0, LABEL_NAME_LENGTH_MAX).replaceAll(/[^a-zA-Z0-9_]/g, '_')
+  const name = truncated(key, LABEL_NAME_LENGTH_MAX).replaceAll(/[^a-zA-Z0-9_]/g, '_')
   return /^(?:\d|__)/.test(name) ? `client${name}` : name
 }
 
 function shortened(labels: Labels): Labels {
   return Object.fromEntries(
-    Object.entries(labels).map(([name, value]) => [name, value.slice(0, LABEL_LENGTH_MAX)]),
+    Object.entries(labels).map(([name, value]) => [name, truncated(value, LABEL_LENGTH_MAX)]),
   )
 }
 
 function keyOf(name: string, labels: Labels): string {
   return JSON.stringify([name, Object.entries(labels).sort(([a], [b]) => (a < b ? -1 : 1))])
+}
+
+/** Copies the beginning of a long text. A slice would keep all of it in memory. */
+function truncated(text: string, length: number): string {
+  return text.length <= length ? text : Buffer.from(text.slice(0, length)).toString()
 }

@@ -16,6 +16,8 @@ import type { MetadataChange } from '../metadata/metadata-records.ts'
 
 /** Maximum number of entities with quotas. */
 const CLIENT_QUOTAS_MAX = 10_000
+/** Maximum length of the user and the client id of a new entity, which bounds the memory of all quotas. */
+const NAMES_LENGTH_MAX = 1_000
 
 /** Names of the quotas. */
 export const QuotaKey = {
@@ -73,7 +75,7 @@ export function alterClientQuotas(
       const change = alterOne(quotas, { entity, ops })
       if (change) {
         const added = Number(change.value !== null) - Number(quotas.valuesOf(entity).size > 0)
-        requireRoom(count + added, added)
+        if (added > 0) requireRoom(count + added, entity)
         count += added
         changes.push(change)
       }
@@ -138,8 +140,13 @@ function checkValue(key: string, value: number, kind: Kind | undefined): void {
   }
 }
 
-function requireRoom(count: number, added: number): void {
-  if (added <= 0 || count <= CLIENT_QUOTAS_MAX) return
+function requireRoom(count: number, entity: QuotaEntity): void {
+  if ([...entity.values()].join('').length > NAMES_LENGTH_MAX)
+    throw new KafkaError(
+      'INVALID_REQUEST',
+      `the names in a quota may have ${NAMES_LENGTH_MAX} characters together`,
+    )
+  if (count <= CLIENT_QUOTAS_MAX) return
   throw new KafkaError(
     'POLICY_VIOLATION',
     `there are quotas for ${CLIENT_QUOTAS_MAX} clients already, which is the limit`,

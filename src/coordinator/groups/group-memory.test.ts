@@ -8,6 +8,7 @@ import {
   syncRequest,
 } from '../../../test/support/group-client.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
+import { planCommit } from './offset-commit.ts'
 
 const MEMORY_BYTES = 1_000_000
 
@@ -92,7 +93,7 @@ describe('a group in which the coordinator assigns', () => {
 
 describe('classic groups', () => {
   async function open() {
-    const opened = await openCoordinator({ settings: { memoryBytes: MEMORY_BYTES } })
+    const opened = await openCoordinator({ settings: { memoryBytes: () => MEMORY_BYTES } })
     onTestFinished(() => opened.coordinator.close())
     const join = async (groupId: string, bytes: number, memberId = '') => {
       const protocols = [{ name: 'range', metadata: Buffer.alloc(bytes) }]
@@ -141,4 +142,12 @@ describe('classic groups', () => {
     const { memberId } = await coordinator.join(joinRequest('g'), { ...client, clientId: 'x'.repeat(32_767) })
     expect(memberId).toMatch(/^x{200}-[\w-]{36}$/)
   })
+})
+
+test('the records of a commit do not multiply a long group id without bound', async () => {
+  const { topics } = await scriptAfter('topic wide 2000')
+  const request = commitRequest('g'.repeat(32_000), { ...Array<number>(2_000).fill(1) })
+  const wide = { ...request, topics: request.topics.map(topic => ({ ...topic, name: 'wide' })) }
+  const { records, errorCodes } = planCommit(wide, false, topics, 4_096, 0)
+  expect([records.length, errorCodes[0]!.at(-1)]).toEqual([525, ErrorCode.INVALID_COMMIT_OFFSET_SIZE])
 })

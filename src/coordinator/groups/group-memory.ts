@@ -4,13 +4,15 @@
  *
  * Each group estimates its own size, and asks before it grows. The limit is a dynamic threshold (Choudhury
  * and Hahne, 1998): a group may be as large as the memory that is still free. So one group gets half of the
- * memory at most, and while large groups are refused, small ones still find room.
+ * memory at most, and while large groups are refused, small ones still find room. The groups of one user have
+ * a threshold of the same kind together.
  *
  * Invariants:
  * - `usedBytes` is the sum of the sizes of all groups. It can exceed the limit, because a coordinator that
  *   takes over restores every group.
  * - Nothing that keeps a group at its size, or makes it smaller, is refused.
  */
+import { isFairShare, type Owner, OwnerQuota } from '../../base/owner-quota.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { GroupSettings } from './group-settings.ts'
 
@@ -26,18 +28,37 @@ export const MEMORY_RETRY_MS = 5_000
 const PRIORITY_OF_MEMBERS = 4
 const LIMIT = 'loggerhead.groups.memory.bytes'
 
+interface SizedGroup {
+  readonly id: string
+  readonly bytes: number
+}
+
 export class GroupMemory {
   readonly #settings: Pick<GroupSettings, 'memoryBytes' | 'onLimit'>
-  usedBytes = 0
+  readonly quota = new OwnerQuota()
+  /** The number of groups that each user owns. */
+  readonly counts = new OwnerQuota()
+  /** The owners by group id, including that of a group which a request is about to create. */
+  readonly owners = new Map<string, Owner>()
 
   constructor(settings: Pick<GroupSettings, 'memoryBytes' | 'onLimit'>) {
     this.#settings = settings
   }
 
-  /** Returns whether a group of size `bytes` may grow by `growth`, for the members that it has. */
-  allows(bytes: number, growth: number, priority = PRIORITY_OF_MEMBERS): boolean {
+  get usedBytes(): number {
+    return this.quota.used
+  }
+
+  get limit(): number {
+    return this.#settings.memoryBytes()
+  }
+
+  /** Returns whether a group may grow by `growth`, for the members that it has. */
+  allows({ id, bytes }: SizedGroup, growth: number, priority = PRIORITY_OF_MEMBERS): boolean {
     if (growth <= 0) return true
-    if (bytes + growth <= priority * (this.#settings.memoryBytes - this.usedBytes - growth)) return true
+    const room = priority * (this.limit - this.usedBytes - growth)
+    if (bytes + growth <= room && isFairShare(this.quota.heldBy(this.owners.get(id)) + growth, room))
+      return true
     this.#settings.onLimit(LIMIT)
     return false
   }
@@ -46,17 +67,17 @@ export class GroupMemory {
    * Throws unless a group may grow for a request. A new member gets GROUP_MAX_SIZE_REACHED, which clients
    * report. Any other gets an error after which it keeps its partitions, and tries again.
    */
-  require(bytes: number, growth: number, isNew: boolean): void {
-    if (this.allows(bytes, growth, isNew ? 1 : PRIORITY_OF_MEMBERS)) return
+  require(group: SizedGroup, growth: number, isNew: boolean): void {
+    if (this.allows(group, growth, isNew ? 1 : PRIORITY_OF_MEMBERS)) return
     throw new KafkaError(
       isNew ? 'GROUP_MAX_SIZE_REACHED' : 'COORDINATOR_NOT_AVAILABLE',
-      `The group would take ${bytes + growth} bytes, which is more than would stay free: ${this.shortage}.`,
+      `The group would take ${group.bytes + growth} bytes, which is more than its share or its user's: ${this.shortage}.`,
     )
   }
 
   /** The state of the memory, for a message. */
   get shortage(): string {
-    return `all groups take ${this.usedBytes} of ${this.#settings.memoryBytes} bytes. Delete empty groups, or raise ${LIMIT}`
+    return `all groups take ${this.usedBytes} of ${this.limit} bytes. Delete empty groups, or raise ${LIMIT}`
   }
 }
 

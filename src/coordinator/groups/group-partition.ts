@@ -8,8 +8,10 @@
  * in memory are ahead of the log. If the append fails, the whole partition is dropped, waiting clients get an
  * error, and the runtime loads the partition again from the log.
  */
+
 import { assert } from '../../base/assert.ts'
 import { TurnBudget } from '../../base/clock.ts'
+import { isFairShare, type Owner } from '../../base/owner-quota.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import type { KeyedRecord } from '../../protocol/logged-entry.ts'
 import type { Producer } from '../../protocol/record-batch.ts'
@@ -33,6 +35,7 @@ import type { GroupSettings } from './group-settings.ts'
 import type { GroupStore } from './group-store.ts'
 import { type GroupWorld, HeartbeatGroup } from './heartbeat/heartbeat-group.ts'
 import type { StoredRecord } from './heartbeat/record-format.ts'
+import { pendingBytesOf } from './pending-offsets.ts'
 import type { RebalanceHistory } from './rebalances/history.ts'
 import { groupRecord } from './record-codec.ts'
 import { groupTypeOf, restoreGroups } from './restore.ts'
@@ -131,6 +134,29 @@ export class GroupPartition implements PartitionCoordinator {
   }
 
   /**
+   * Serves a request that can create or enlarge a group, which `serve` must do before its first `await`. The
+   * group belongs to the first user who sends such a request to this coordinator: Kafka's records have no
+   * field for it.
+   */
+  serveFor<T>(owner: Owner, groupId: string, serve: () => T): T {
+    const entry = this.#groups.get(groupId)
+    if (owner === undefined || entry?.owner !== undefined) return serve()
+    const { owners, quota, counts } = this.world.memory
+    owners.set(groupId, owner)
+    try {
+      return serve()
+    } finally {
+      const kept = this.#groups.get(groupId)
+      if (kept) {
+        kept.owner = owner
+        quota.add(undefined, -kept.bytes)
+        quota.add(owner, kept.bytes)
+        counts.add(owner, 1)
+      } else owners.delete(groupId)
+    }
+  }
+
+  /**
    * Throws if too many records wait for the log. With `groupId`, also throws if that group does not exist,
    * and the broker has no room for another.
    */
@@ -139,12 +165,14 @@ export class GroupPartition implements PartitionCoordinator {
       throw new KafkaError('COORDINATOR_NOT_AVAILABLE', 'too many records wait for the log')
     const { groupsMax, onLimit } = this.settings
     if (groupId === undefined || this.#groups.has(groupId)) return
-    this.world.memory.require(0, GROUP_BYTES + footprintOf(groupId), true)
-    if (this.#countGroups() < groupsMax) return
+    const { memory } = this.world
+    memory.require({ id: groupId, bytes: 0 }, GROUP_BYTES + footprintOf(groupId), true)
+    const owned = memory.counts.heldBy(memory.owners.get(groupId))
+    if (isFairShare(owned + 1, groupsMax - this.#countGroups() - 1)) return
     onLimit('loggerhead.groups.max')
     throw new KafkaError(
       'GROUP_MAX_SIZE_REACHED',
-      `The broker is full: loggerhead.groups.max is ${groupsMax}.`,
+      `The broker is full: loggerhead.groups.max is ${groupsMax}${owned > 0 ? `, and this user has ${owned}` : ''}.`,
     )
   }
 
@@ -192,7 +220,7 @@ export class GroupPartition implements PartitionCoordinator {
    * Checks whether a client may commit offsets for a group. Returns the group, or an error code. If the group
    * does not exist, a group without members is created.
    */
-  requireCommitter(groupId: string, claim: MemberClaim, commit: Commit) {
+  #requireCommitter(groupId: string, claim: MemberClaim, commit: Commit) {
     const entry = this.#groups.get(groupId)
     if (entry === undefined && claim.generationId >= 0)
       throw new KafkaError(commit.knowsEpochs ? 'GROUP_ID_NOT_FOUND' : 'ILLEGAL_GENERATION')
@@ -203,31 +231,49 @@ export class GroupPartition implements PartitionCoordinator {
   }
 
   /**
-   * Appends changes to a group's offsets. Resolves when the changes are durable and in the store. With
-   * `producer`, they are part of its transaction, and have no effect before that is committed.
+   * Appends changes to a group's offsets. Resolves with the error code, when the changes are durable and in
+   * the store. With `producer`, they are part of its transaction, and have no effect before that is
+   * committed.
    */
-  async appendOffsets(
-    entry: GroupEntry,
+  async commit(
+    id: string,
+    claim: MemberClaim,
+    commit: Commit,
     records: readonly KeyedRecord[],
     producer?: Producer,
-  ): Promise<void> {
-    if (!this.#groups.has(entry.group.id)) {
-      this.#groups.set(entry.group.id, entry)
+  ): Promise<number> {
+    const entry = this.#requireCommitter(id, claim, commit)
+    if (typeof entry === 'number') return entry
+    if (records.length === 0) return ErrorCode.NONE
+    // Committed offsets are only in the store, but those of an open transaction are in memory too.
+    const growth = producer ? records.reduce((bytes, { key }) => bytes + pendingBytesOf(key), 0) : 0
+    if (producer) this.world.memory.require({ id, bytes: entry.bytes }, growth, false)
+    entry.reservedBytes += growth
+    if (producer || !this.#groups.has(id)) {
+      this.#groups.set(id, entry)
       this.#track(entry)
     }
     entry.changes++
-    await this.#writer.append(records, producer)
+    try {
+      await this.#writer.append(records, producer)
+      return ErrorCode.NONE
+    } finally {
+      entry.reservedBytes -= growth
+      if (producer) this.#recount(id)
+    }
   }
 
   /** Ends a transaction, and with it commits or drops the offsets in it. Resolves when this is durable. */
   async endTransaction(end: TransactionEnd): Promise<void> {
     // Offsets of the transaction may still be on their way to the store.
     await this.#writer.settled()
-    for (const groupId of this.store.groupsIn(end.producerId)) {
+    const groupIds = this.store.groupsIn(end.producerId)
+    for (const groupId of groupIds) {
       const entry = this.#groups.get(groupId)
       if (entry) entry.changes++
     }
     await this.#writer.appendEnd(end)
+    for (const groupId of groupIds) this.#recount(groupId)
   }
 
   /**
@@ -253,6 +299,7 @@ export class GroupPartition implements PartitionCoordinator {
       if (records.length === 0) return
       entry.changes++
       await this.#writer.appendAll(records)
+      this.#recount(entry.group.id)
       return
     }
     throw new KafkaError('COORDINATOR_NOT_AVAILABLE', 'the group commits too fast to be changed')
@@ -344,16 +391,27 @@ export class GroupPartition implements PartitionCoordinator {
   /** Takes note of the deadline and the size that a group has after a change. */
   #track(entry: GroupEntry): void {
     this.#context.deadlines.watch(entry)
-    const { bytes } = entry.group
-    this.world.memory.usedBytes += bytes - entry.bytes
+    const bytes = entry.group.bytes + entry.reservedBytes + this.store.pendingBytesOf(entry.group.id)
+    this.world.memory.quota.add(entry.owner, bytes - entry.bytes)
     entry.bytes = bytes
+  }
+
+  /** Like `#track`, after a wait during which the group may have gone. */
+  #recount(groupId: string): void {
+    const entry = this.#groups.get(groupId)
+    if (entry) this.#track(entry)
   }
 
   #forget(entry: GroupEntry): void {
     this.#context.deadlines.forget(entry)
     this.#rebalances.interrupt(entry.group.id)
-    this.world.memory.usedBytes -= entry.bytes
+    const { quota, counts, owners } = this.world.memory
+    quota.add(entry.owner, -entry.bytes)
     entry.bytes = 0
+    if (entry.owner === undefined) return
+    counts.add(entry.owner, -1)
+    owners.delete(entry.group.id)
+    entry.owner = undefined
   }
 
   /** Keeps the first of the groups that one id has records for, and deletes the others. */
@@ -394,6 +452,9 @@ export class GroupEntry implements Sleeper {
   changes = 0
   /** The size with which the group counts in the memory of all groups. */
   bytes = 0
+  /** The memory for offsets of transactions that are on their way to the store. */
+  reservedBytes = 0
+  owner: Owner
 
   constructor(group: Group, partition: GroupPartition) {
     this.group = group

@@ -16,8 +16,8 @@ export interface GroupSettings {
   offsetsRetentionCheckIntervalMs: number
   /** Maximum number of groups on this node. */
   groupsMax: number
-  /** Memory for all groups on this node, in bytes. */
-  memoryBytes: number
+  /** Returns the memory for all groups on this node, in bytes. */
+  memoryBytes(): number
   /**
    * Delay of a group's first generation in milliseconds, used only if the initial rebalance delay is 0. The
    * delay starts again whenever a member arrives. 0 means that there is no delay. Development mode uses this
@@ -109,7 +109,7 @@ export const GROUP_SETTINGS: Readonly<GroupSettings> = {
   offsetsRetentionMinutes: 10_080,
   offsetsRetentionCheckIntervalMs: 600_000,
   groupsMax: GROUPS_MAX,
-  memoryBytes: 536_870_912,
+  memoryBytes: () => 536_870_912,
   groupStragglerDelayMs: 0,
   batchBytesMax: 1_048_588,
   onLimit: () => {},

@@ -157,6 +157,11 @@ export class GroupStore {
     return operations
   }
 
+  /** Returns the memory that open transactions take for the offsets of a group. */
+  pendingBytesOf(groupId: string): number {
+    return this.#pending.isEmpty ? 0 : this.#pending.bytesOf(sized(groupId))
+  }
+
   #pendingKey(producerId: number, offsetKey: Buffer): Buffer {
     const rest = Buffer.allocUnsafe(PRODUCER_BYTES + offsetKey.length)
     writeUnsigned(rest, producerId, 0)

@@ -34,6 +34,9 @@ export interface CommitPlan {
   errorCodes: number[][]
 }
 
+/** Each record repeats the group id, so a small request could otherwise become a gigabyte of keys. */
+const KEYS_BYTES_MAX = 16 << 20
+
 /** Returns the records for valid offsets, and error codes for the others. */
 export function planCommit(
   request: CommitRequest,
@@ -55,6 +58,8 @@ export function planCommit(
       }
       if ((partition.committedMetadata?.length ?? 0) > metadataLengthMax)
         return ErrorCode.OFFSET_METADATA_TOO_LARGE
+      if (records.length * request.groupId.length > KEYS_BYTES_MAX)
+        return ErrorCode.INVALID_COMMIT_OFFSET_SIZE
       const committed = toCommitted(partition, request.retentionTimeMs, found.topicId, wallMs)
       records.push(offsetRecord(request.groupId, name, partitionIndex, committed))
       partitions.push({ topic: name, topicId: found.topicId, partitionIndex })

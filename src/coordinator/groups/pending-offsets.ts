@@ -5,6 +5,7 @@
  * An offset has the key that it has in the store: group, topic and partition. The time of a search does not
  * depend on the number of open transactions, because a client can have many.
  */
+import { OwnerQuota } from '../../base/owner-quota.ts'
 
 interface PendingOffset {
   readonly key: Buffer
@@ -12,11 +13,18 @@ interface PendingOffset {
   readonly producers: Set<number>
 }
 
+/** Estimates the memory for one offset of one transaction. Its key is kept as bytes and as a string. */
+export function pendingBytesOf(key: Buffer): number {
+  return 512 + 3 * key.length
+}
+
 export class PendingOffsets {
   /** The offsets by producer id. */
   readonly #transactions = new Map<number, Set<PendingOffset>>()
   /** The offsets by group, and then by their whole key. Both are the bytes as a latin1 string. */
   readonly #groups = new Map<string, Map<string, PendingOffset>>()
+  /** The estimated memory by group. */
+  #bytes = new OwnerQuota()
 
   get isEmpty(): boolean {
     return this.#transactions.size === 0
@@ -33,6 +41,7 @@ export class PendingOffsets {
     this.#groups.set(group, ofGroup)
     const offset = ofGroup.get(name) ?? { key, producers: new Set() }
     ofGroup.set(name, offset)
+    if (!offset.producers.has(producerId)) this.#bytes.add(group, pendingBytesOf(key))
     offset.producers.add(producerId)
     const transaction = this.#transactions.get(producerId)
     if (transaction) transaction.add(offset)
@@ -48,6 +57,7 @@ export class PendingOffsets {
       transaction.delete(offset)
       if (transaction.size === 0) this.#transactions.delete(id)
     }
+    this.#bytes.add(groupOf(key), -offset.producers.size * pendingBytesOf(key))
     this.#forget(offset)
     return [...offset.producers]
   }
@@ -57,6 +67,7 @@ export class PendingOffsets {
     const keys = this.of(producerId)
     for (const offset of this.#transactions.get(producerId) ?? []) {
       offset.producers.delete(producerId)
+      this.#bytes.add(groupOf(offset.key), -pendingBytesOf(offset.key))
       if (offset.producers.size === 0) this.#forget(offset)
     }
     this.#transactions.delete(producerId)
@@ -78,7 +89,12 @@ export class PendingOffsets {
     return Array.from(this.#transactions.get(producerId) ?? [], ({ key }) => key)
   }
 
+  bytesOf(group: Buffer): number {
+    return this.#bytes.heldBy(group.toString('latin1'))
+  }
+
   clear(): void {
+    this.#bytes = new OwnerQuota()
     this.#transactions.clear()
     this.#groups.clear()
   }

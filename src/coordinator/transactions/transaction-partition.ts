@@ -10,7 +10,9 @@
  * - While markers are on their way, only the task that writes them changes the state.
  * - Of the ids without an open transaction and without a request, only the last ones are in memory.
  */
+
 import { type Clock, pause, withinTime } from '../../base/clock.ts'
+import { type Owner, OwnerQuota } from '../../base/owner-quota.ts'
 import type { AgeOf } from '../../base/retention-clock.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import { KafkaError } from '../../protocol/errors.ts'
@@ -48,8 +50,8 @@ export interface TransactionWorld {
   takeProducerId(): Promise<number>
   /** Ends a transaction in its partitions. Resolves with the partitions in which this has not succeeded. */
   writeMarkers(end: TransactionEnd, partitions: TopicPartitions): Promise<TopicPartitions>
-  /** Throws if the open transactions of this broker have too many partitions; see `openSize`. */
-  requireRoom(): void
+  /** Throws if the open transactions of this broker have no room for an owner's growth; see `openSize`. */
+  requireRoom(owner: Owner, growth: number): void
 }
 
 /** The longest time for which a request waits until the last transaction has its markers. */
@@ -59,6 +61,11 @@ const SETTLE_MS = 2_000
  * client asks again because it did not get the answer, so only what is in memory does.
  */
 const IDLE_IDS_MAX = 1_000
+const CHARACTERS_PER_ID = 128
+/**
+ * Ids whose registration this coordinator does not remember share one owner, so they cannot take all room.
+ */
+const UNKNOWN_OWNER = ''
 /** Time until markers are sent again to partitions that could not take them. */
 const RETRY_MS_MIN = 20
 const RETRY_MS_MAX = 1_000
@@ -72,7 +79,8 @@ export class TransactionPartition implements PartitionCoordinator {
   /** The entries that are not in use. The first one was not used for the longest time. */
   readonly #idle = new Set<Entry>()
   /** Size of the open transactions, which are all in memory; see `sizeOf`. */
-  openSize = 0
+  readonly openSize = new OwnerQuota()
+  #idleWeight = 0
   #isDropped = false
 
   constructor(options: {
@@ -97,7 +105,7 @@ export class TransactionPartition implements PartitionCoordinator {
       const entry = this.#entryOf(id)
       entry.state = await this.store.find(id)
       if (this.#context.isStale()) throw new KafkaError('NOT_COORDINATOR')
-      this.openSize += sizeOf(entry.state)
+      this.openSize.add(entry.owner, sizeOf(id, entry.state))
       entry.isLoaded = true
       if (entry.state && isEnding(entry.state)) this.#finish(entry)
       else this.#awaitTimeout(entry)
@@ -108,7 +116,7 @@ export class TransactionPartition implements PartitionCoordinator {
    * Registers a client for a transactional id. Fences the last client, and aborts what it has not ended.
    * Returns the producer that the new client becomes.
    */
-  register(id: string, registration: Registration): Promise<Producer> {
+  register(id: string, registration: Registration, owner?: Owner): Promise<Producer> {
     return this.#inTurn(id, async (entry, since) => {
       await this.#settle(entry, since)
       requireNewest(entry.state, registration)
@@ -121,6 +129,7 @@ export class TransactionPartition implements PartitionCoordinator {
       const next = register(entry.state, registration, newId, this.#now)
       if (next === entry.state) await this.#confirm()
       else await this.#save(entry, next)
+      entry.owner = owner // no transaction is open, so the former owner holds nothing here
       return next
     })
   }
@@ -132,7 +141,7 @@ export class TransactionPartition implements PartitionCoordinator {
       const { state } = entry
       requireProducer(state, producer)
       if (hasPartitions(state, added)) return this.#confirm()
-      this.#world.requireRoom()
+      this.#world.requireRoom(entry.owner, state.status === 'Ongoing' ? 1 : weightOf(id))
       await this.#save(entry, addPartitions(state, added, version, this.#now))
       if (state.status !== 'Ongoing') this.#awaitTimeout(entry)
     })
@@ -229,7 +238,7 @@ export class TransactionPartition implements PartitionCoordinator {
       entry = new Entry(id, this)
       this.#entries.set(id, entry)
     }
-    this.#idle.delete(entry)
+    if (this.#idle.delete(entry)) this.#idleWeight -= weightOf(id)
     return entry
   }
 
@@ -283,21 +292,24 @@ export class TransactionPartition implements PartitionCoordinator {
     const { state, requests } = entry
     const isInUse = requests > 0 || (state && isOpen(state))
     if (isInUse || this.#entries.get(entry.id) !== entry) return
+    if (!this.#idle.has(entry)) this.#idleWeight += weightOf(entry.id)
     this.#idle.add(entry)
-    if (this.#idle.size <= IDLE_IDS_MAX) return
-    const [oldest] = this.#idle
-    this.#idle.delete(oldest!)
-    this.#entries.delete(oldest!.id)
-    this.#context.deadlines.forget(oldest!)
+    while (this.#idleWeight > IDLE_IDS_MAX) {
+      const [oldest] = this.#idle
+      this.#idle.delete(oldest!)
+      this.#idleWeight -= weightOf(oldest!.id)
+      this.#entries.delete(oldest!.id)
+      this.#context.deadlines.forget(oldest!)
+    }
   }
 
   async #save(entry: Entry, next: TransactionState | undefined): Promise<void> {
-    const growth = sizeOf(next) - sizeOf(entry.state)
-    this.openSize += growth
+    const growth = sizeOf(entry.id, next) - sizeOf(entry.id, entry.state)
+    this.openSize.add(entry.owner, growth)
     try {
       await this.#writer.append([transactionRecord(entry.id, next ?? null)])
     } catch (error) {
-      this.openSize -= growth
+      this.openSize.add(entry.owner, -growth)
       throw error
     }
     entry.state = next
@@ -367,10 +379,17 @@ export class TransactionPartition implements PartitionCoordinator {
   }
 }
 
-/** Returns 1 for an open transaction, and 1 more for each of its partitions. */
-function sizeOf(state: TransactionState | undefined): number {
+/**
+ * Returns for how many ordinary ids an id counts. The limits count items, but they are there to bound memory.
+ */
+function weightOf(id: string): number {
+  return 1 + Math.floor(id.length / CHARACTERS_PER_ID)
+}
+
+/** Returns the weight of an open transaction's id, and 1 more for each of its partitions. */
+function sizeOf(id: string, state: TransactionState | undefined): number {
   if (!state || !isOpen(state)) return 0
-  let size = 1
+  let size = weightOf(id)
   for (const indexes of state.partitions.values()) size += indexes.size
   return size
 }
@@ -381,6 +400,8 @@ class Entry implements Sleeper {
   readonly #partition: TransactionPartition
   readonly turns = new Semaphore(1)
   state: TransactionState | undefined
+  /** The user who has registered the id. */
+  owner: Owner = UNKNOWN_OWNER
   isLoaded = false
   /** Number of requests that wait for their turn, or are being served. */
   requests = 0

@@ -96,3 +96,14 @@ test('the login cannot be enabled in a way that locks out all administrators', (
   ])
     expect(failureOf(command)).toBe('INVALID_ACCESS_CHANGE')
 })
+
+test('limits the bytes of all permissions, and has room again after one is revoked', () => {
+  const { failureOf } = accountsAfter({ addRole: { name: 'r' } })
+  const large = (fill: number) => ({ ...permission, key: Buffer.alloc(1 << 20, fill) })
+  const failures = Array.from({ length: 16 }, (_, fill) => failureOf({ grantPermission: large(fill) }))
+  expect(failures.indexOf('ACCESS_NOT_CHANGED')).toBe(15)
+  expect([failureOf({ revokePermission: large(0) }), failureOf({ grantPermission: large(15) })]).toEqual([
+    undefined,
+    undefined,
+  ])
+})

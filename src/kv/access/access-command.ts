@@ -70,6 +70,12 @@ export function decideAccess(command: AccessCommand, state: AccessState): Access
 /** Maximum number of users, of roles, and of permissions of one role. */
 const COUNT_MAX = 10_000
 const NAME_LENGTH_MAX = 255
+/**
+ * Memory for all permissions and memberships, which every broker holds. Each counts with `GRANT_BYTES`
+ * besides its keys or name.
+ */
+const GRANTS_BYTES_MAX = 16 << 20
+const GRANT_BYTES = 256
 
 class Decision {
   readonly #state: AccessState
@@ -136,6 +142,7 @@ class Decision {
     const roles = this.#rolesOf(user)
     if (role !== ROOT) this.#permissionsOf(role)
     if (roles.includes(role)) return []
+    if (role !== ROOT) this.#requireRoomForGrant(role.length)
     return [{ type: 'storeUser', name: user, value: [...roles, role].sort() }]
   }
 
@@ -174,6 +181,8 @@ class Decision {
       throw new KvError('INVALID_ACCESS_CHANGE')
     const others = this.#permissionsOf(role).filter(one => !isSameRange(one, granted))
     requireRoom('permissions of a role', others.length, '')
+    if (others.length === this.#permissionsOf(role).length)
+      this.#requireRoomForGrant(key.length + rangeEnd.length)
     const value = [...others, granted].sort((a, b) => a.key.compare(b.key))
     return [{ type: 'storeRole', name: role, value }]
   }
@@ -193,6 +202,19 @@ class Decision {
       if (!this.#rolesOf(ROOT).includes(ROOT)) throw new KvError('ROOT_ROLE_MISSING')
     }
     return [{ type: 'storeLogin', isEnabled }]
+  }
+
+  #requireRoomForGrant(length: number): void {
+    const { users, roles } = this.#state.access
+    let bytes = GRANT_BYTES + length
+    for (const names of users.values()) for (const name of names) bytes += GRANT_BYTES + name.length
+    for (const permissions of roles.values())
+      for (const { key, rangeEnd } of permissions) bytes += GRANT_BYTES + key.length + rangeEnd.length
+    if (bytes > GRANTS_BYTES_MAX)
+      throw new KvError(
+        'ACCESS_NOT_CHANGED',
+        `all granted roles and permissions may take ${GRANTS_BYTES_MAX} bytes: revoke some`,
+      )
   }
 
   /** Returns whether a user exists. Those who were made for Kafka's clients are users of the store, too. */

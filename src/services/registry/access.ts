@@ -132,7 +132,7 @@ function local({ store, ...parts }: Parts): Parts {
       read,
       sync: () => store.sync(),
       view: store.view,
-      write: command => store.write(command),
+      write: (command, owner) => store.write(command, owner),
     },
   }
 }

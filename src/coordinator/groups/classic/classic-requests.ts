@@ -30,7 +30,7 @@ export function serveJoin(
   const isNew = !(present instanceof ClassicGroup)
   const group = isNew ? new ClassicGroup(groupId, partition.settings, partition.now()) : present
   const known = group.members.findStatic(input.groupInstanceId) ?? group.members.find(input.memberId)
-  partition.world.memory.require(group.bytes, bytesOf(input) - (known ? bytesOf(known) : 0), !known)
+  partition.world.memory.require(group, bytesOf(input) - (known ? bytesOf(known) : 0), !known)
   const records = isNew ? group.records() : []
   return partition.park('join', input.memberId, requestId => {
     const output = group.join({ ...input, requestId }, partition.now())
@@ -53,7 +53,7 @@ export function serveSync(
   const sent = input.assignments.reduce((bytes, { assignment }) => bytes + assignment.length, 0)
   // The group itself refuses assignments that are too large to be stored.
   const kept = Math.min(sent, partition.settings.batchBytesMax)
-  partition.world.memory.require(group.bytes, kept - group.members.assignmentBytes, false)
+  partition.world.memory.require(group, kept - group.members.assignmentBytes, false)
   return partition.park('sync', input.memberId, requestId =>
     partition.carryOut(entry!, group.sync({ ...input, requestId }, partition.now())),
   )

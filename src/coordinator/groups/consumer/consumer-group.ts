@@ -241,7 +241,7 @@ export class ConsumerGroup extends HeartbeatGroup<ConsumerMetadata> {
   }
 
   protected refresh(): void {
-    const hasRoom = (growth: number) => this.world.memory.allows(this.bytes, growth)
+    const hasRoom = (growth: number) => this.world.memory.allows(this, growth)
     for (const [source, regex] of this.#subscriptions.regexes) {
       if (regex.advance(this.world, hasRoom)) {
         this.#storedRegexes.add(source)

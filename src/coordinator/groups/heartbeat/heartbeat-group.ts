@@ -397,7 +397,7 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
     const isSameMember = known?.id === memberId
     const isUnchanged = isSameMember && isDeepStrictEqual(metadata, before)
     const growth = isUnchanged ? 0 : bytesOf(memberId, metadata) - (known ? bytesOf(known.id, before!) : 0)
-    this.world.memory.require(this.bytes, growth + moreBytes, !known)
+    this.world.memory.require(this, growth + moreBytes, !known)
     if (isUnchanged) return known
     const value = this.#format.member.encode(metadata)
     requireStorable('member', [this.id, memberId], value.length, this.world.settings.batchBytesMax)
@@ -536,7 +536,7 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
     const { clock, memory } = this.world
     const items = this.size === 0 ? 0 : this.countWantedItems()
     const growth = ITEM_BYTES * (items - Math.max(this.#targetItems, this.members.ownedItems))
-    if (memory.allows(this.bytes, growth)) {
+    if (memory.allows(this, growth)) {
       this.#targetItems = items
       return true
     }

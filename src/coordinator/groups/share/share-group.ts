@@ -281,7 +281,7 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
       return partitions.length === 0 ? [] : { name, topicId: topic!.topicId, partitions }
     })
     const growth = PARTITION_BYTES * missing.reduce((sum, { partitions }) => sum + partitions.length, 0)
-    if (!this.world.memory.allows(this.bytes, growth)) return false
+    if (!this.world.memory.allows(this, growth)) return false
     for (const { topicId, name, partitions } of missing)
       this.#topics.add(topicId, name, partitions, this.#seen.has(name) && this.#seen.get(name) !== topicId)
     if (missing.length > 0) this.#writeTopics()

@@ -124,7 +124,7 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
     const wasEmpty = this.size === 0
     const member = this.register(heartbeat, known, topology ? topology.bytes - this.#topology.bytes : 0)
     // A report is only a hint. A member must not lose its session because there is no room for it.
-    const hasRoom = this.world.memory.allows(this.bytes, report.bytes - this.reports.of(known?.id).bytes)
+    const hasRoom = this.world.memory.allows(this, report.bytes - this.reports.of(known?.id).bytes)
     if (known) this.reports.delete(known.id)
     if (hasRoom) this.reports.set(member.id, report)
     if (wasEmpty) this.#firstTargetAt = this.world.clock.mono() + this.settings.initialRebalanceDelayMs
@@ -169,7 +169,7 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
       `The topology has epoch ${epoch}, not ${request.topologyEpoch}.`,
     )
     const growth = footprintOf(request.topologyDescription) - footprintOf(this.#topology.description)
-    this.world.memory.require(this.bytes, growth, false)
+    this.world.memory.require(this, growth, false)
     this.#topology.description = request.topologyDescription
   }
 
@@ -382,7 +382,7 @@ export class StreamsGroup extends HeartbeatGroup<StreamsMetadata> {
     if (clock.mono() < this.#endpointsRetryAt) return
     const endpoints = this.#topology.endpointsOf(this.members.all())
     const bytes = endpoints.reduce((sum, one) => sum + footprintOf(one), 0)
-    if (memory.allows(this.bytes, bytes)) [this.#endpoints, this.#endpointsBytes] = [endpoints, bytes]
+    if (memory.allows(this, bytes)) [this.#endpoints, this.#endpointsBytes] = [endpoints, bytes]
     else this.#endpointsRetryAt = clock.mono() + MEMORY_RETRY_MS
   }
 

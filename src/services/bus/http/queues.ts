@@ -8,11 +8,13 @@
  * - An outcome is confirmed only when the partition's leader has made it durable.
  * - Only the user who has received an event can use its receipt.
  */
+
 import * as v from 'valibot'
 import type { Timer } from '../../../base/clock.ts'
 import type { HttpResponse } from '../../../base/http/http.ts'
+import { hasRoomAmong } from '../../../base/owner-quota.ts'
 import { Operation } from '../../../security/acl.ts'
-import type { Principal } from '../../../security/authorizer.ts'
+import { ownerOf, type Principal } from '../../../security/authorizer.ts'
 import { refusal } from '../../api/failure.ts'
 import { between } from '../../api/input.ts'
 import { limitText } from '../../api/limit-text.ts'
@@ -122,7 +124,7 @@ export class Queues {
     if (signal.aborted) throw refusal(503, 'BROKER_NOT_AVAILABLE', 'the broker stops')
     // Another request may have been faster. A client holds nothing before its first request.
     if (this.#members.has(key)) return this.#members.get(key)!
-    this.#makeRoom()
+    this.#makeRoom(principal)
     const from = demand.from && ({ earliest: 'start', latest: 'end' } as const)[demand.from]
     const start = { group, topics: demand.topics, from, allowCreate: false }
     const member = new QueueMember(client, principal.user, start)
@@ -131,10 +133,11 @@ export class Queues {
     return member
   }
 
-  #makeRoom(): void {
+  #makeRoom({ user }: Principal): void {
     const { host } = this.#bus
     const max = host.settings.value(MEMBERS_MAX)
-    if (this.#members.size < max) return
+    const holders = Array.from(this.#members.values(), member => member.user)
+    if (hasRoomAmong(holders, ownerOf(user), max)) return
     host.noteLimit(MEMBERS_MAX)
     const idle = this.#members.entries().find(([, member]) => member.isIdle)
     if (idle && this.#leaving.size < max) this.#retire(idle[0])

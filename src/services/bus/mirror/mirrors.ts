@@ -4,11 +4,14 @@
  * Automatic compaction runs on the store's leader, and that may be any broker soon. So an owner tells all
  * brokers, again and again, from which revision its mirrors need the history.
  */
+
 import type { Timer } from '../../../base/clock.ts'
+import { hasRoomAmong } from '../../../base/owner-quota.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { createTopics, settle } from '../../../client/topics.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { newUuid } from '../../../protocol/uuid.ts'
+import { ownerOf } from '../../../security/authorizer.ts'
 import { refusal } from '../../api/failure.ts'
 import { limitText } from '../../api/limit-text.ts'
 import { type Bus, type Host, withClient } from '../core/context.ts'
@@ -64,7 +67,7 @@ class MirrorWorker implements Worker {
       const message = `the mirror ${wanted.name} exists with another prefix or topic: delete it first`
       throw refusal(409, 'MIRROR_EXISTS', message)
     }
-    if (!present) this.#bus.part(Mirrors).requireRoom()
+    if (!present) this.#bus.part(Mirrors).requireRoom(wanted.creator.user)
     await withClient(host, wanted.creator, client => prepareTopic(host, client, wanted.topic))
     await this.#store.write([{ item: ITEM, fields: definition }])
     await this.mirror?.stop()
@@ -146,10 +149,11 @@ export class Mirrors {
     )
   }
 
-  requireRoom(): void {
+  requireRoom(user: string): void {
     const { host } = this.#bus
     const max = host.settings.value(MIRRORS_MAX)
-    if (this.#all.length < max) return
+    const holders = this.#all.map(({ definition }) => definition.creator.user)
+    if (hasRoomAmong(holders, ownerOf(user), max)) return
     host.noteLimit(MIRRORS_MAX)
     const problem = `broker ${host.membership.nodeId} runs too many mirrors`
     throw refusal(409, 'TOO_MANY_MIRRORS', limitText(problem, MIRRORS_MAX, max, 'delete one'))

@@ -96,14 +96,19 @@ const OPERATIONS: Readonly<Record<string, Operate>> = {
   'DELETE ': (_, { key }, bus) => bus.part(Instances).delete(key, 'position'),
   'GET /subscription': async consumer => ({ json: { topics: consumer.subscription } }),
   'DELETE /subscription': consumer => consumer.read(undefined),
-  async 'POST /subscription'(consumer, { body }) {
+  async 'POST /subscription'(consumer, { body }, bus) {
     const { topics, topic_pattern: pattern } = checkBody(body, subscriptionBody)
+    if (topics) bus.part(Instances).reserve(consumer, topics)
     if (topics) await consumer.read(topics.length > 0 ? { topics: [...new Set(topics)] } : undefined)
     else if (pattern) await consumer.read({ pattern: compile(pattern) })
   },
   'GET /assignments': async consumer => ({ json: { partitions: consumer.assignment } }),
-  'POST /assignments'(consumer, { body }) {
+  'POST /assignments'(consumer, { body }, bus) {
     const { partitions } = checkBody(body, partitionsBody)
+    bus.part(Instances).reserve(
+      consumer,
+      partitions.map(({ topic }) => topic),
+    )
     return consumer.read(partitions.length > 0 ? { partitions } : undefined)
   },
   'GET /records': poll,

@@ -8,10 +8,12 @@
  * - The user is part of an instance's key, so no other user can reach it or take its name.
  * - Brokers that reach each other never hold the same key. Of two that claim it at once, the lower id wins.
  */
+
 import { LRUCache } from 'lru-cache'
 import type { Timer } from '../../../base/clock.ts'
+import { hasRoomAmong, OwnerQuota } from '../../../base/owner-quota.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
-import type { Principal } from '../../../security/authorizer.ts'
+import { ownerOf, type Principal } from '../../../security/authorizer.ts'
 import { failureOf, refusal } from '../../api/failure.ts'
 import { limitText } from '../../api/limit-text.ts'
 import type { Bus } from '../core/context.ts'
@@ -23,10 +25,17 @@ const LIMIT = 'loggerhead.events.consumers.max'
 const IDLE_MS = 300_000
 const SEARCH_MS = 2_000
 const OWNERS_MAX = 10_000
+/** The average memory for what an instance subscribes to or is assigned, and the overhead of each entry. */
+const BYTES_PER_INSTANCE = 128 << 10
+const NAME_BYTES = 256
 const GENERATED_NAME = /^rest-consumer-(\d{1,9})-/
 
 export function instanceKey({ user, userId }: Principal, group: string, name: string): string {
   return JSON.stringify([user, userId, group, name])
+}
+
+function userOfKey(key: string): string {
+  return JSON.parse(key)[0]
 }
 
 /** Returns whether a broker has an instance. `claimant` is a broker that wants to create it. */
@@ -37,6 +46,7 @@ export const findInstance = remote('proxy-find', async (input: { key: string; cl
 export class Instances {
   readonly #bus: Bus
   readonly #instances = new Map<string, { consumer: Consumer; expiry: Timer }>()
+  readonly #reserved = new WeakMap<Consumer, number>()
   /** The keys about which this broker is asking the others. */
   readonly #claims = new Map<string, { isLost: boolean }>()
   readonly #owners = new LRUCache<string, number>({ max: OWNERS_MAX })
@@ -57,7 +67,7 @@ export class Instances {
     const key = instanceKey(config.principal, config.group, name)
     const taken = () => proxyError('INSTANCE_EXISTS', `the group has a consumer instance ${name} already`)
     if (this.#instances.has(key) || this.#claims.has(key)) throw taken()
-    this.#requireRoom()
+    this.#requireRoom(config.principal)
     const claim = { isLost: false }
     this.#claims.set(key, claim)
     try {
@@ -72,6 +82,26 @@ export class Instances {
     } finally {
       this.#claims.delete(key)
     }
+  }
+
+  /** Throws unless there is memory for the topics or partitions that an instance is about to read. */
+  reserve(consumer: Consumer, topics: readonly string[]): void {
+    const bytes = topics.reduce((sum, topic) => sum + NAME_BYTES + 2 * topic.length, 0)
+    const owner = ownerOf(consumer.config.principal.user)
+    const others = new OwnerQuota()
+    for (const { consumer: other } of this.#instances.values())
+      if (other !== consumer) others.add(ownerOf(other.config.principal.user), this.#reserved.get(other) ?? 0)
+    const { host } = this.#bus
+    const most = host.settings.value(LIMIT)
+    if (
+      bytes > (this.#reserved.get(consumer) ?? 0) &&
+      !others.allows(owner, bytes, most * BYTES_PER_INSTANCE)
+    ) {
+      host.noteLimit(LIMIT)
+      const problem = 'the consumer instances of this broker name too many topics and partitions'
+      throw refusal(429, 'TOO_MANY_REQUESTS', limitText(problem, LIMIT, most, 'delete one'))
+    }
+    this.#reserved.set(consumer, bytes)
   }
 
   holds(key: string, claimant: number | undefined): boolean {
@@ -137,10 +167,11 @@ export class Instances {
     return Promise.any(others.map(ask)).catch(() => undefined)
   }
 
-  #requireRoom(): void {
+  #requireRoom({ user }: Principal): void {
     const { host } = this.#bus
     const most = host.settings.value(LIMIT)
-    if (this.#instances.size + this.#claims.size < most) return
+    const holders = [...this.#instances.keys(), ...this.#claims.keys()].map(userOfKey)
+    if (hasRoomAmong(holders, ownerOf(user), most)) return
     host.noteLimit(LIMIT)
     const message = limitText('this broker has too many consumer instances', LIMIT, most, 'delete one')
     throw refusal(429, 'TOO_MANY_REQUESTS', message)

@@ -3,14 +3,14 @@
  * the subscription's owner. The right on the group comes first, so a stranger cannot find out which exist.
  */
 import * as v from 'valibot'
+import { isFairShare } from '../../../base/owner-quota.ts'
 import { Operation } from '../../../security/acl.ts'
-import type { Principal } from '../../../security/authorizer.ts'
+import { ownerOf, type Principal } from '../../../security/authorizer.ts'
 import { refusal } from '../../api/failure.ts'
 import { limitText } from '../../api/limit-text.ts'
 import { onGroup } from '../../api/rights.ts'
 import type { RouteResponse } from '../../api/route.ts'
 import { json } from '../../router.ts'
-import type { Host } from '../core/context.ts'
 import type { Remote } from '../core/remote.ts'
 import { type Call, route } from '../core/route.ts'
 import { Filter } from '../events/filter.ts'
@@ -52,8 +52,9 @@ const list = workerList(subscriptions, 'list', (one, { principal }: { principal:
   one.isVisibleTo(principal) ? one.view() : undefined,
 )
 const flows = workerList(subscriptions, 'flows', ({ name, runner }) => {
-  const spec = runner?.definition.spec
-  return spec && { name, topics: spec.topics, deadLetterTopic: spec.deadLetterTopic }
+  if (!runner) return undefined
+  const { spec, principal } = runner.definition
+  return { name, user: principal.user, topics: spec.topics, deadLetterTopic: spec.deadLetterTopic }
 })
 
 /** A route that the owner serves. Its only response has `status`, and by default the subscription. */
@@ -223,23 +224,27 @@ async function checkSpec(name: string, spec: FullSpec, call: Call): Promise<void
       'deadLetterTopic',
       'the subscription would read its own dead letters, directly or through another one',
     )
-  requireRoom(host, [spec, ...others], all)
+  requireRoom(call, [{ ...spec, user: call.principal.user }, ...others], all)
 }
 
-/** Refuses a change that leads beyond the limit, unless it needs no more room than before. */
-function requireRoom(
-  host: Host,
-  after: readonly Pick<FullSpec, 'topics'>[],
-  before: readonly Pick<FullSpec, 'topics'>[],
-): void {
+type Readers = readonly { readonly topics: readonly string[]; readonly user: string }[]
+
+/**
+ * Refuses a change that leads beyond the caller's share of the limit, unless it needs no more room than
+ * before.
+ */
+function requireRoom({ host, principal }: Call, after: Readers, before: Readers): void {
   const most = host.settings.value(SUBSCRIPTIONS_MAX)
-  const partitionsOf = (all: readonly Pick<FullSpec, 'topics'>[]) =>
+  const own = after.filter(({ user }) => user === ownerOf(principal.user))
+  const fits = (sizeOf: (readers: Readers) => number, limit: number) =>
+    sizeOf(after) <= sizeOf(before) || isFairShare(sizeOf(own), limit - sizeOf(after))
+  const partitionsOf = (all: Readers) =>
     all
       .flatMap(({ topics }) => topics)
       .reduce((sum, topic) => sum + (host.findTopic(topic)?.partitions.length ?? 0), 0)
   const partitionsMax = most * PARTITIONS_EACH
-  const isTooWide = partitionsOf(after) > Math.max(partitionsMax, partitionsOf(before))
-  if (!isTooWide && after.length <= Math.max(most, before.length)) return
+  const isTooWide = !fits(partitionsOf, partitionsMax)
+  if (!isTooWide && fits(all => all.length, most)) return
   host.noteLimit(SUBSCRIPTIONS_MAX)
   const problem = isTooWide
     ? `all subscriptions together may read ${partitionsMax} partitions`

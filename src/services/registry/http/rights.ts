@@ -3,8 +3,9 @@
  * Kafka's tools. So a subject has the rights of the topic with its name, less its context and `-key` or
  * `-value`.
  */
+import type { Owner } from '../../../base/owner-quota.ts'
 import { Operation } from '../../../security/acl.ts'
-import type { Principal } from '../../../security/authorizer.ts'
+import { ownerOf, type Principal } from '../../../security/authorizer.ts'
 import { onCluster, onTopic } from '../../api/rights.ts'
 import type { ServiceHost } from '../../service.ts'
 import { Code, RegistryError } from '../state/errors.ts'
@@ -17,6 +18,11 @@ export class Rights {
   constructor(host: Pick<ServiceHost, 'authorize' | 'allows'>, principal: Principal) {
     this.#host = host
     this.#principal = principal
+  }
+
+  /** The user towards whose share of the registry a write counts. */
+  get owner(): Owner {
+    return ownerOf(this.#principal.user)
   }
 
   maySee(subject: string): boolean {

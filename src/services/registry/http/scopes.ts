@@ -40,7 +40,10 @@ export const scopeRoutes: Routes<Route> = {
   ),
 
   'DELETE /contexts/:subject': route(administrator, (call, { store }) =>
-    store.write({ kind: 'delete-context', context: contextNamed(call.parameters.subject!) }),
+    store.write(
+      { kind: 'delete-context', context: contextNamed(call.parameters.subject!) },
+      call.rights.owner,
+    ),
   ),
 }
 
@@ -80,7 +83,7 @@ async function setConfig(call: Call, { store }: Parts) {
     isSent(name),
   )
   const changes = Object.fromEntries(sent.map(([name, value]) => [name, value ?? null]))
-  const config = (await store.write({ kind: 'set-config', scope, changes })) as Config
+  const config = (await store.write({ kind: 'set-config', scope, changes }, call.rights.owner)) as Config
   return Object.fromEntries(
     Object.entries(config).map(([name, value]) => [
       name === 'compatibilityLevel' ? 'compatibility' : name,
@@ -89,8 +92,8 @@ async function setConfig(call: Call, { store }: Parts) {
   )
 }
 
-function deleteConfig({ scope }: Call, { store }: Parts) {
-  return store.write({ kind: 'delete-config', scope })
+function deleteConfig({ scope, rights }: Call, { store }: Parts) {
+  return store.write({ kind: 'delete-config', scope }, rights.owner)
 }
 
 function describeMode(call: Call, { store }: Parts) {
@@ -117,10 +120,13 @@ async function setMode(call: Call, { store }: Parts) {
       `mode is ${wanted ?? 'missing'}, and must be one of ${OWN_MODES.join(', ')}`,
     )
   if (mode === 'IMPORT') call.rights.requireAdministrator()
-  await store.write({ kind: 'set-mode', scope, mode, isForced: call.flag('force') })
+  await store.write({ kind: 'set-mode', scope, mode, isForced: call.flag('force') }, call.rights.owner)
   return { mode: wanted ?? null }
 }
 
 function deleteMode(call: Call, { store }: Parts) {
-  return store.write({ kind: 'delete-mode', scope: call.scope, isRecursive: call.flag('recursive') })
+  return store.write(
+    { kind: 'delete-mode', scope: call.scope, isRecursive: call.flag('recursive') },
+    call.rights.owner,
+  )
 }

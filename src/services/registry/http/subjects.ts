@@ -61,11 +61,14 @@ export const subjectRoutes: Routes<Route> = {
   }),
 
   'DELETE /subjects/:subject': route('DELETE', async (call, { store }) =>
-    store.write({
-      kind: 'delete-subject',
-      subject: call.subject(await store.sync()),
-      isPermanent: call.flag('permanent'),
-    }),
+    store.write(
+      {
+        kind: 'delete-subject',
+        subject: call.subject(await store.sync()),
+        isPermanent: call.flag('permanent'),
+      },
+      call.rights.owner,
+    ),
   ),
 
   'GET /subjects/:subject/metadata': route('DESCRIBE', (call, parts) =>
@@ -124,12 +127,15 @@ export const subjectRoutes: Routes<Route> = {
       id: id >= 0 ? id : undefined,
       version: version === 0 ? undefined : Math.max(version, LATEST),
     }
-    const registered = (await store.write({
-      kind: 'register',
-      subject,
-      ...proposal,
-      ...numbers,
-    })) as Registered
+    const registered = (await store.write(
+      {
+        kind: 'register',
+        subject,
+        ...proposal,
+        ...numbers,
+      },
+      call.rights.owner,
+    )) as Registered
     if (!call.query.has('format')) return registered
     // The schema is stored. Without a leader, what it refers to is almost always here already.
     await store.sync().catch(() => {})
@@ -154,7 +160,10 @@ export const subjectRoutes: Routes<Route> = {
   'DELETE /subjects/:subject/versions/:version': route('DELETE', async (call, { store }) => {
     const { version } = call
     const subject = call.subject(await store.sync())
-    return store.write({ kind: 'delete-version', subject, version, isPermanent: call.flag('permanent') })
+    return store.write(
+      { kind: 'delete-version', subject, version, isPermanent: call.flag('permanent') },
+      call.rights.owner,
+    )
   }),
 
   'POST /compatibility/subjects/:subject/versions': route('DESCRIBE', (call, parts) =>

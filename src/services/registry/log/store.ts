@@ -1,6 +1,8 @@
 /** The reads and writes that the registry offers to its API and to the check of records. */
+
 import { type Clock, TurnBudget } from '../../../base/clock.ts'
 import type { Logger } from '../../../base/logger.ts'
+import type { Owner } from '../../../base/owner-quota.ts'
 import type { SharedLog } from '../../../broker/internal-topics/shared-log.ts'
 import type { PastTopics } from '../../service.ts'
 import { type Command, decide } from '../state/decisions.ts'
@@ -44,7 +46,8 @@ export class SchemaStore {
       log,
       follower,
       clock,
-      decide: (state, command, deadlineMs) => decide(this.#inspect(state, deadlineMs), command),
+      decide: (state, command, deadlineMs, held) =>
+        decide({ ...this.#inspect(state, deadlineMs), held }, command),
     })
   }
 
@@ -103,8 +106,8 @@ export class SchemaStore {
     return (await this.#follower.sync()).state
   }
 
-  async write(command: Command): Promise<unknown> {
-    const response = await this.#writer.write(command)
+  async write(command: Command, owner: Owner): Promise<unknown> {
+    const response = await this.#writer.write(command, owner)
     // The client that has deleted an id must not find it here afterwards.
     if (command.kind.startsWith('delete-')) await this.#follower.sync().catch(() => {})
     return response

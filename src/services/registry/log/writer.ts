@@ -10,7 +10,9 @@
  * - Each record was decided on a state with all records before it.
  * - No response leaves before all that its decision has seen or written is committed.
  */
+
 import { type Clock, nextTurn, pause } from '../../../base/clock.ts'
+import type { Owner } from '../../../base/owner-quota.ts'
 import { Semaphore } from '../../../base/semaphore.ts'
 import type { SharedLog } from '../../../broker/internal-topics/shared-log.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
@@ -19,6 +21,7 @@ import { Code, RegistryError } from '../state/errors.ts'
 import type { RegistryRecord } from '../state/records.ts'
 import type { Decision } from '../state/registration.ts'
 import type { RegistryState } from '../state/state.ts'
+import { type Usage, UsageByOwner, usageOf } from '../state/usage.ts'
 import type { Follower, StateReplica } from './follower.ts'
 
 export interface WriterOptions {
@@ -26,7 +29,7 @@ export interface WriterOptions {
   readonly follower: Follower
   readonly clock: Clock
   /** Rejects with a `RegistryError` to refuse a command, or if it is not decided at `deadlineMs`. */
-  decide(state: RegistryState, command: Command, deadlineMs: number): Promise<Decision>
+  decide(state: RegistryState, command: Command, deadlineMs: number, held?: Usage): Promise<Decision>
 }
 
 /** The answer of the leader. */
@@ -45,6 +48,7 @@ const FRAME_BYTES = 100
 export class Writer {
   readonly #options: WriterOptions
   readonly #turn = new Semaphore(1)
+  readonly #usage = new UsageByOwner()
   /** The term in which this broker has last caught up as the leader. */
   #term = -1
 
@@ -53,7 +57,7 @@ export class Writer {
   }
 
   /** Resolves with the response to a command, when it is durable. Rejects with its refusal. */
-  async write(command: Command): Promise<unknown> {
+  async write(command: Command, owner: Owner): Promise<unknown> {
     const { log, follower, clock, decide } = this.#options
     const empty = log.topicId === undefined ? await follower.sync() : undefined
     if (empty && empty.topicId === undefined) {
@@ -64,7 +68,7 @@ export class Writer {
     }
     const isRepeatable =
       command.kind === 'register' ? command.version === undefined : command.kind.startsWith('set-')
-    const answer = await log.callLeader(Buffer.from(JSON.stringify(command)), {
+    const answer = await log.callLeader(Buffer.from(JSON.stringify({ command, owner })), {
       timeoutMs: CALL_MS,
       isRepeatable,
     })
@@ -99,7 +103,7 @@ export class Writer {
     )
   }
 
-  async #carryOut(command: Command, deadlineMs: number) {
+  async #carryOut({ command, owner }: { command: Command; owner: Owner }, deadlineMs: number) {
     const { clock, decide } = this.#options
     let hasAppended = false
     while (true) {
@@ -114,7 +118,13 @@ export class Writer {
             Code.TIMEOUT,
             'the registry has too many writes, and has not made this one: try again',
           )
-        const { records, response } = await decide(copy.state, command, deadlineMs)
+        const before = usageOf(copy.state)
+        const { records, response } = await decide(
+          copy.state,
+          command,
+          deadlineMs,
+          this.#usage.of(owner, before),
+        )
         let offset: number | undefined = tail.offset
         for (const batch of batchesOf(records)) {
           if (offset > tail.offset) await nextTurn(clock)
@@ -122,7 +132,9 @@ export class Writer {
           if (offset === undefined) break
           hasAppended = true
         }
-        if (offset !== undefined) return end({ response })
+        if (offset === undefined) continue
+        this.#usage.note(owner, before, usageOf(copy.state))
+        return end({ response })
       } catch (error) {
         if (error instanceof RegistryError)
           return end({ code: error.code, message: error.message, limit: error.limit })

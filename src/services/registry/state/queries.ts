@@ -2,6 +2,7 @@
  * Answers questions about the state by the rules of Confluent's registry: which config applies, where an id
  * or a subject is looked for, and what a schema depends on. Pure.
  */
+
 import type { Config, Level, Mode } from './config.ts'
 import { Code, type Limits, limitError, RegistryError, subjectNotFound, versionNotFound } from './errors.ts'
 import { type Definition, LATEST, type Reference } from './schema-definition.ts'
@@ -16,12 +17,15 @@ import {
   qualify,
   splitSubject,
 } from './subjects.ts'
+import type { Usage } from './usage.ts'
 
 /** A state, with the settings of the broker that reads it. */
 export interface View {
   readonly state: RegistryState
   readonly limits: Limits
   readonly defaultLevel: Level
+  /** What the user of a write holds already. */
+  readonly held?: Usage | undefined
 }
 
 /** Returns the value of a scope, or else that of its context, or else the global one. They are not merged. */

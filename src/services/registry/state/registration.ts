@@ -7,6 +7,7 @@
  *
  * An import names the id, and may name the version. It is not checked for compatibility.
  */
+import { isFairShare } from '../../../base/owner-quota.ts'
 import { propertyOf, requireRunnable, VERSION_PROPERTY, withVersion } from './annotations.ts'
 import { isImporting } from './config.ts'
 import { Code, limitError, RegistryError } from './errors.ts'
@@ -175,26 +176,26 @@ function addVersion(
 }
 
 function requireRoomForVersion(view: View, subject: string, isNewContext: boolean, bytes: number): void {
-  const { state, limits } = view
+  const { state, limits, held } = view
   const { length } = state.versionsOf(subject)
   const refuse = (limit: 'subjectsMax' | 'versionsMax' | 'contextsMax', problem: string) =>
     limitError(Code.NOT_PERMITTED, limits, limit, problem, 'delete some for good')
   if (length >= limits.versionsMax) throw refuse('versionsMax', `${subject} has ${length} versions`)
-  if (length === 0 && state.subjects.size >= limits.subjectsMax)
+  if (length === 0 && !isFairShare(held?.subjects ?? 0, limits.subjectsMax - state.subjects.size - 1))
     throw refuse('subjectsMax', `the registry has ${state.subjects.size} subjects`)
-  if (isNewContext && state.contexts.size >= limits.contextsMax)
+  if (isNewContext && !isFairShare(held?.contexts ?? 0, limits.contextsMax - state.contexts.size - 1))
     throw refuse('contextsMax', `the registry has ${state.contexts.size} contexts`)
   requireRoom(view, ENTRY_BYTES + subject.length + bytes)
 }
 
 /** Throws unless the state may grow by some bytes. */
-export function requireRoom({ state, limits }: View, bytes: number): void {
-  if (state.bytes + bytes > limits.bytesMax)
+export function requireRoom({ state, limits, held }: View, bytes: number): void {
+  if (!isFairShare(bytes > 0 ? (held?.bytes ?? 0) : 0, limits.bytesMax - state.bytes - bytes))
     throw limitError(
       Code.NOT_PERMITTED,
       limits,
       'bytesMax',
-      `the registry has ${state.bytes} bytes`,
+      `the registry has ${state.bytes} bytes${held?.bytes ? `, ${held.bytes} of them from this user` : ''}`,
       'delete schemas for good',
     )
 }

@@ -65,7 +65,9 @@ export function isSameDefinition(a: Definition, b: Definition): boolean {
 /** Returns about the bytes of memory that a definition takes. */
 export function bytesOf(definition: Definition): number {
   const beside = besideText(definition)
-  return definition.schema.length + (beside.some(Boolean) ? 4 * JSON.stringify(beside).length : 0)
+  // One character beyond Latin-1 makes V8 store the whole text with two bytes for each.
+  const width = /[\u0100-\uffff]/.test(definition.schema) ? 2 : 1
+  return width * definition.schema.length + (beside.some(Boolean) ? 4 * JSON.stringify(beside).length : 0)
 }
 
 export function isSameJson(a: unknown, b: unknown): boolean {
