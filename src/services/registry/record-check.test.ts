@@ -114,7 +114,7 @@ test.each([
     await scene.register(1, subject, PROTO)
     const records = [[1], [1], [0], [7]].map(indexes => ({ value: tagged(1, Buffer.of(), indexes) }))
     expect(faultsOf(await scene.produce(2, 'orders', records))).toEqual({
-      2: expect.stringContaining(subject.replace('Refund', 'Order')),
+      2: expect.stringMatching(/under the subject that \w+Strategy derives from its record name$/),
       3: expect.stringContaining('no record name'),
     })
   }),

@@ -209,7 +209,8 @@ export class RecordCheck {
     if (name === undefined) return { unnamed: tagged }
     if (name === null) return `has the schema ${id}, which has no record name for ${strategy}Strategy`
     const subject = strategy === 'RecordName' ? name : `${rules.topic}-${name}`
-    return inSubject(subject) ? tagged : unknown(subject)
+    // A producer can send any id, so the name would reveal a schema that it may have no right to see.
+    return inSubject(subject) ? tagged : unknown(`that ${strategy}Strategy derives from its record name`)
   }
 
   async #learnName({ schema, indexes }: Tagged): Promise<void> {
