@@ -178,6 +178,8 @@ export interface Broker {
    * const topic = await client.requireTopic('orders').finally(() => client.close())
    */
   clientFor(principal: Principal, options: ServiceClientOptions): Promise<KafkaClient>
+  /** The network on which services reach other servers. It keeps them within their share of descriptors. */
+  readonly outboundNetwork: ReturnType<ConnectionLimiter['limitOutbound']>
   close(): Promise<void>
 }
 
@@ -291,6 +293,7 @@ async function openBroker(start: Start, failed: Promise<Error>, close: () => Pro
     metrics: () => metrics.text(),
     health,
     clientFor: (principal, options) => open.serviceClients.create(principal, options),
+    outboundNetwork: start.limiter.limitOutbound(start.network),
     close,
   }
 }
@@ -598,12 +601,15 @@ function descriptorsOf(
   directories: () => readonly LogDirectory[] | undefined,
 ): Descriptors {
   const max = host.openFilesMax
+  const folders = config.logDirs.length
+  const filesMax = folders * openFilesMaxOf(config.value('loggerhead.open.files.max'), max, folders)
   return new Descriptors({
     max,
+    filesMax,
     reserve: config.value('loggerhead.open.files.reserve'),
     unopenedFiles: () => {
       const open = directories()
-      return open ? unopenedFilesOf(open) : openFilesMaxOf(config.value('loggerhead.open.files.max'), max, 1)
+      return open ? unopenedFilesOf(open) : filesMax
     },
   })
 }

@@ -51,7 +51,7 @@ export async function openChallengePort(
   return bindEndpoints(context, { name: 'acme', setting, endpoints }, texts, (address, tls) =>
     http.serve(address, {
       admit: limiter.admitFromReserve,
-      http1: LIMITS,
+      http1: { ...LIMITS, connectionsMax: limiter.fitReserve(LIMITS.connectionsMax) },
       evicts: { prefers: () => false },
       handler,
       tls,

@@ -69,7 +69,7 @@ export function openHealthPort(
   const texts = { ...TEXTS, isOpen: (bound: number) => openNoticeOf(config, bound) }
   return bindPort(context, { name: 'http', setting: SETTING, endpoints }, texts, {
     admit: limiter.admitFromReserve,
-    http1: LIMITS,
+    http1: { ...LIMITS, connectionsMax: limiter.fitReserve(LIMITS.connectionsMax) },
     evicts: { prefers: url => MONITORING_PATH.test(pathOf(url)) },
     async handler(request) {
       const response = await guarded(request)

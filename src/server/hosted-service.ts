@@ -229,7 +229,7 @@ export class HostedService {
     const shared = {
       ...this.#context,
       ...this.#siblings,
-      network: this.#world.network,
+      network: broker.outboundNetwork,
       ipAddresses: () => this.#world.host.ipAddresses(),
       openThread: this.#openThread,
       outages: this.#outages,

@@ -47,7 +47,7 @@ async function open(
   const context = {
     ...{ config, disk: new MemoryDisk(), clock: new ManualClock(), http: { serve } },
     logger: { ...silentLogger, info: note, warn: note, error: note },
-    limiter: { admitTo: () => admitAll, admitFromReserve: admitAll },
+    limiter: { admitTo: () => admitAll, admitFromReserve: admitAll, fitReserve: (wanted: number) => wanted },
     hostNames: hostNamesOf(config, [port]),
     metrics: async () => ({ status: 203 }),
   }

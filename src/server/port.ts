@@ -43,7 +43,7 @@ export interface PortContext extends Pick<ListenerTlsOptions, 'clock' | 'logger'
   readonly config: Config
   readonly http: HttpServer
   readonly certificates: Pick<Certificates, 'openPort' | 'byListener' | 'byPort' | 'renewer'>
-  readonly limiter: Pick<ConnectionLimiter, 'admitTo' | 'admitFromReserve'>
+  readonly limiter: Pick<ConnectionLimiter, 'admitTo' | 'admitFromReserve' | 'fitReserve'>
   /** The names that clients may have in `Host`, from `hostNamesOf`. */
   readonly hostNames: readonly string[]
   /** Answers a request for `/metrics`. */
@@ -92,7 +92,7 @@ export function openPort(
   // Below a name without a dot, such as `app`, may be the names of web sites.
   const domains = port.hasSubdomains ? hostNames.filter(name => name.includes('.')) : []
   return bindPort(context, port, textsOf(port, config), {
-    admit: limiter.admitTo(port.name),
+    admit: limiter.admitTo(port.name, streams),
     http1: { connectionsMax: HTTP1_CONNECTIONS_MAX + streams },
     handler: refuseCrossSite(handler, {
       hostNames: [...hostNames, ...domains.map(name => `*.${name}`)],

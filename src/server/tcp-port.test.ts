@@ -40,7 +40,7 @@ async function open(network: Network, clock: Clock, tcp: TcpHandler, settings = 
   const context = {
     ...{ config, clock, network, disk: new MemoryDisk(), http: { serve: () => never } },
     ...{ logger: { ...silentLogger, limited }, hostNames: [], metrics: () => never },
-    limiter: { admitTo: () => admit, admitFromReserve: admit },
+    limiter: { admitTo: () => admit, admitFromReserve: admit, fitReserve: (wanted: number) => wanted },
   }
   const certificates = new Certificates({
     ...nodeWorld(),

@@ -26,16 +26,17 @@ test('closes one connection too many, and accepts another after one has closed',
   expect([await isServed(await connect()), await isServed(client)]).toEqual([true, true])
 })
 
-test('the limits count the connections to the key-value store, too', async () => {
+test("the limits apply to the key-value store too, but its clients take no place of Kafka's", async () => {
   const { broker, connect } = await startLiveBroker({ config: { 'max.connections': 2 }, kv: true })
-  const client = await RpcClient.connect([broker.kvUrl], 60_000) // the first client opens the store
-  expect(await gaugeOf(broker, 'loggerhead_kv_connections')).toBe(1)
-  expect(await isServed(await connect())).toBe(false)
+  const open = () => RpcClient.connect([broker.kvUrl], 60_000) // the first client opens the store
+  const clients = [await open(), await open()]
+  expect(await gaugeOf(broker, 'loggerhead_kv_connections')).toBe(2)
   await expect(fetch(`${broker.kvUrl}/health`)).rejects.toThrow()
-  expect(await hitsOf(broker, 'max.connections')).toBe(2)
-  client.close()
-  await until(async () => (await gaugeOf(broker, 'loggerhead_kv_connections')) === 0)
+  expect(await hitsOf(broker, 'max.connections')).toBe(1)
   expect(await isServed(await connect())).toBe(true)
+  for (const client of clients) client.close()
+  await until(async () => (await gaugeOf(broker, 'loggerhead_kv_connections')) === 0)
+  expect((await fetch(`${broker.kvUrl}/version`)).status).toBe(200)
 })
 
 test('limits the connections from one address', async () => {

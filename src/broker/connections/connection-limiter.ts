@@ -1,6 +1,9 @@
 /**
- * Decides which new connections of clients may stay open. The limits count those of Kafka's listeners and
- * those of the services together, so that no port is a way around them.
+ * Decides which new connections may stay open.
+ *
+ * Invariant: no service can use up what Kafka's clients need. The limits on connections apply to Kafka's
+ * listeners together, and to the port of each service separately. File descriptors belong to the whole
+ * process, so services get only a share of them; see `descriptors`.
  *
  * The limits for each address and for new connections do not apply to loopback addresses. But
  * `max.connections.per.ip.overrides` can limit the number of connections from a loopback address.
@@ -8,7 +11,7 @@
 import type { Clock } from '../../base/clock.ts'
 import { isLoopbackIp } from '../../base/ip-address.ts'
 import type { Logger } from '../../base/logger.ts'
-import type { AdmitConnection, Connection } from '../../base/network.ts'
+import type { AdmitConnection, Connection, ConnectionEvents, Network } from '../../base/network.ts'
 import type { Limit, LimitHits } from '../requests/limit-hits.ts'
 import type { SettingsReader } from '../settings/broker-settings.ts'
 import { ConnectionRate } from './connection-rate.ts'
@@ -22,24 +25,44 @@ export interface ConnectionLimiterOptions {
   descriptors: Descriptors
 }
 
+type NewConnection = Pick<Connection, 'remote' | 'descriptor'>
+
+/** The open connections to which one set of limits applies. */
+class ConnectionCounts {
+  total = 0
+  readonly byAddress = new Map<string, number>()
+  readonly rate: ConnectionRate
+
+  constructor(clock: Clock) {
+    this.rate = new ConnectionRate(clock)
+  }
+
+  add(host: string, change: 1 | -1): void {
+    this.total += change
+    const count = (this.byAddress.get(host) ?? 0) + change
+    if (count > 0) this.byAddress.set(host, count)
+    else this.byAddress.delete(host)
+  }
+}
+
 export class ConnectionLimiter {
   readonly #options: ConnectionLimiterOptions
   #settings: SettingsReader
-  readonly #perAddress = new Map<string, number>()
-  #count = 0
-  readonly #perPort = new Map<string, number>()
+  readonly #kafka: ConnectionCounts
+  readonly #byPort = new Map<string, ConnectionCounts>()
+  /** The connections that services have opened to other servers, or are opening. */
+  #outbound = 0
   #overrides: { text: string; byAddress: ReadonlyMap<string, number> } = { text: '', byAddress: new Map() }
-  readonly #rate: ConnectionRate
 
   constructor(options: ConnectionLimiterOptions) {
     this.#options = options
     this.#settings = options.settings
-    this.#rate = new ConnectionRate(options.clock)
+    this.#kafka = new ConnectionCounts(options.clock)
   }
 
   /** Returns the number of open connections to the port of a service. */
   connectionsTo(port: string): number {
-    return this.#perPort.get(port) ?? 0
+    return this.#byPort.get(port)?.total ?? 0
   }
 
   /** Reads the limits from settings that may change while the broker runs. */
@@ -47,23 +70,66 @@ export class ConnectionLimiter {
     this.#settings = settings
   }
 
-  /** Returns the function that admits clients to the port of a service. */
-  admitTo(port: string): AdmitConnection {
-    const count = (change: number) => this.#perPort.set(port, this.connectionsTo(port) + change)
+  /**
+   * Returns the function that admits clients to the port of a service. `streams` is the number of endless
+   * responses that the port may serve in addition to `max.connections`.
+   */
+  admitTo(port: string, streams = 0): AdmitConnection {
+    const counts = new ConnectionCounts(this.#options.clock)
+    this.#byPort.set(port, counts)
     return connection => {
       const { host } = connection.remote
-      const limit = this.findLimit(connection)
+      const limit = this.#hasDescriptorFor(counts.total)
+        ? this.#findLimit(connection, counts, streams)
+        : 'loggerhead.open.files.reserve'
       if (limit) {
         this.refused(host, limit)
         return undefined
       }
-      this.enter(host)
-      count(1)
-      return () => {
-        this.leave(host)
-        count(-1)
+      counts.add(host, 1)
+      return () => counts.add(host, -1)
+    }
+  }
+
+  /** Returns the network on which services reach other servers, within their share of the descriptors. */
+  limitOutbound(network: Network): Pick<Network, 'connect' | 'lookUp'> {
+    const connect: Network['connect'] = async (address, begin, signal, tls) => {
+      if (!this.#hasDescriptorFor(this.#outbound)) {
+        this.#options.limitHits.note('loggerhead.open.files.reserve')
+        const message = 'services have used up their share of the file descriptors: raise ulimit -n'
+        throw Object.assign(new Error(message), { code: 'EMFILE' })
+      }
+      this.#outbound++
+      let isCounted = true
+      const release = () => {
+        if (isCounted) this.#outbound--
+        isCounted = false
+      }
+      const beginCounted = (connection: Connection): ConnectionEvents => {
+        const events = begin(connection)
+        return {
+          secured: () => events.secured?.(),
+          data: bytes => events.data(bytes),
+          drain: () => events.drain(),
+          close(reason) {
+            release()
+            events.close(reason)
+          },
+        }
+      }
+      try {
+        return await network.connect(address, beginCounted, signal, tls)
+      } catch (error) {
+        release()
+        throw error
       }
     }
+    return { connect, lookUp: host => network.lookUp(host) }
+  }
+
+  /** Lowers the number of connections of a port that uses `admitFromReserve`, if descriptors are scarce. */
+  fitReserve(connectionsMax: number): number {
+    return Math.min(connectionsMax, this.#options.descriptors.healthPortMax)
   }
 
   /** Admits clients even if others have used up the limits. Their port must limit their number itself. */
@@ -73,19 +139,32 @@ export class ConnectionLimiter {
     return undefined
   }
 
-  /** Returns the limit that a new connection exceeds, or undefined if the connection may stay open. */
-  findLimit({ remote: { host }, descriptor }: Pick<Connection, 'remote' | 'descriptor'>): Limit | undefined {
+  /** Returns the limit that a new connection to a Kafka listener exceeds, or undefined if there is none. */
+  findLimit(connection: NewConnection): Limit | undefined {
+    return this.#findLimit(connection, this.#kafka, 0)
+  }
+
+  #hasDescriptorFor(own: number): boolean {
+    const all = this.#byPort.values().reduce((sum, { total }) => sum + total, this.#outbound)
+    return this.#options.descriptors.mayBeTakenByService(own, all - own)
+  }
+
+  #findLimit(
+    { remote: { host }, descriptor }: NewConnection,
+    counts: ConnectionCounts,
+    streams: number,
+  ): Limit | undefined {
     const { descriptors } = this.#options
     const settings = this.#settings
     if (!descriptors.mayBeTaken(descriptor)) return 'loggerhead.open.files.reserve'
-    if (this.#count >= settings.value('max.connections')) return 'max.connections'
-    const count = this.#perAddress.get(host) ?? 0
+    if (counts.total >= settings.value('max.connections') + streams) return 'max.connections'
+    const count = counts.byAddress.get(host) ?? 0
     const own = this.#addressLimits().get(host)
     if (own !== undefined && count >= own) return 'max.connections.per.ip'
     if (isLoopbackIp(host)) return undefined
     if (own === undefined && count >= settings.value('max.connections.per.ip'))
       return 'max.connections.per.ip'
-    const isWithinRate = this.#rate.accepts(host, settings.value('max.connection.creation.rate'))
+    const isWithinRate = counts.rate.accepts(host, settings.value('max.connection.creation.rate'))
     return isWithinRate ? undefined : 'max.connection.creation.rate'
   }
 
@@ -97,17 +176,13 @@ export class ConnectionLimiter {
     logger.limited(`limit ${host}`, fields, 'too many connections: closing one')
   }
 
-  /** Counts a connection that stays open. The caller calls `leave` when it has closed. */
+  /** Counts a connection to a Kafka listener. The caller calls `leave` when it has closed. */
   enter(host: string): void {
-    this.#count++
-    this.#perAddress.set(host, (this.#perAddress.get(host) ?? 0) + 1)
+    this.#kafka.add(host, 1)
   }
 
   leave(host: string): void {
-    this.#count--
-    const count = this.#perAddress.get(host)! - 1
-    if (count > 0) this.#perAddress.set(host, count)
-    else this.#perAddress.delete(host)
+    this.#kafka.add(host, -1)
   }
 
   /**

@@ -3,7 +3,7 @@ import { Descriptors, openFilesMaxOf } from './descriptors.ts'
 
 test('connections leave the reserve and the descriptors that segment files may need', () => {
   let unopened = 100
-  const descriptors = new Descriptors({ max: 256, reserve: 16, unopenedFiles: () => unopened })
+  const descriptors = new Descriptors({ max: 256, reserve: 16, filesMax: 100, unopenedFiles: () => unopened })
   expect([139, 140].map(number => descriptors.mayBeTaken(number))).toEqual([true, false])
   unopened = 0
   expect([239, 240].map(number => descriptors.mayBeTaken(number))).toEqual([true, false])
@@ -11,7 +11,7 @@ test('connections leave the reserve and the descriptors that segment files may n
 })
 
 test('connections are not limited where the system reports no descriptors', () => {
-  const options = { reserve: 16, unopenedFiles: () => 0 }
+  const options = { reserve: 16, filesMax: 0, unopenedFiles: () => 0 }
   expect(new Descriptors({ ...options, max: undefined }).mayBeTaken(1e9)).toBe(true)
   expect(new Descriptors({ ...options, max: 10 }).mayBeTaken(undefined)).toBe(true)
 })

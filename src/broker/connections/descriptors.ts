@@ -1,6 +1,7 @@
 /**
  * Divides the file descriptors of the process. Segment files get at most half of them. A few are kept in
- * reserve for logs and administration, and connections get the rest.
+ * reserve for logs and administration, and connections get the rest. Of that rest, services and the port for
+ * health get only a share, so that Kafka's clients and other brokers can always connect.
  *
  * The operating system assigns the lowest free descriptor to each new connection. The number of this
  * descriptor therefore shows how many descriptors are in use, and the broker does not need to count them.
@@ -15,9 +16,20 @@ export interface DescriptorsOptions {
   max: number | undefined
   /** The number of descriptors that neither connections nor segment files may use. */
   reserve: number
+  /** The number of segment files that all log directories together may keep open. */
+  filesMax: number
   /** Returns how many more segment files may be opened before the limit on open segment files is reached. */
   unopenedFiles: () => number
 }
+
+/** Roughly what an idle broker has open: listeners, journals, and the descriptors of its event loops. */
+const IDLE_DESCRIPTORS = 40
+const SERVICES_SHARE = 0.6
+/** The part that one service may take of what the other services leave. */
+const SINGLE_SERVICE_SHARE = 0.9
+const HEALTH_PORT_SHARE = 0.1
+/** The number of connections below which no share falls. */
+const SHARE_MIN = 4
 
 /** Decides whether a new connection may stay open. */
 export class Descriptors {
@@ -41,6 +53,21 @@ export class Descriptors {
    */
   mayBeTakenByHttp(descriptor: number | undefined): boolean {
     return this.#leaves(this.#options.reserve / 2, descriptor)
+  }
+
+  /** Returns whether a service with `own` connections may have one more, beside those of other services. */
+  mayBeTakenByService(own: number, others: number): boolean {
+    return own < SINGLE_SERVICE_SHARE * (this.#shareOf(SERVICES_SHARE) - others)
+  }
+
+  /** The number of connections that the port for health may keep, including those of the console. */
+  get healthPortMax(): number {
+    return this.#shareOf(HEALTH_PORT_SHARE)
+  }
+
+  #shareOf(share: number): number {
+    const { max = Infinity, reserve, filesMax } = this.#options
+    return Math.max(SHARE_MIN, Math.floor(share * (max - reserve - filesMax - IDLE_DESCRIPTORS)))
   }
 
   #leaves(reserve: number, descriptor: number | undefined): boolean {

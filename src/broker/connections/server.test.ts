@@ -79,7 +79,7 @@ describe('connections', () => {
     })
     const dispatcher = new Dispatcher(bareContext(config), served)
     const logins = new Logins({ config, clock, dispatcher, logger: silentLogger } as unknown as LoginsOptions)
-    const descriptors = new Descriptors({ max: 100, reserve: 16, unopenedFiles: () => 20 })
+    const descriptors = new Descriptors({ max: 100, reserve: 16, filesMax: 20, unopenedFiles: () => 20 })
     const logger = { ...silentLogger, limited: (_cause: string, fields: LogFields) => lines.push(fields) }
     const limiter = new ConnectionLimiter({ settings: config, clock, logger, limitHits, descriptors })
     const server = new Server({

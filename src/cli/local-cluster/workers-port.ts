@@ -34,7 +34,7 @@ export function openWorkersPort(
   const routes = workerRoutes(channels)
   // The port has a limit of its own, and this process has no other clients.
   const admit = () => () => {}
-  const limiter = { admitFromReserve: admit, admitTo: () => admit }
+  const limiter = { admitFromReserve: admit, fitReserve: (wanted: number) => wanted, admitTo: () => admit }
   const hostNames = hostNamesOf(config, [])
   const certificates = new Certificates({ ...world, config, logger })
   onIdentity.subscribe(identity => void certificates.borrow(identity))
