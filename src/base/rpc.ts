@@ -87,9 +87,17 @@ export type RpcMethod =
 /** The procedures by path, such as `/etcdserverpb.KV/Range`. */
 export type RpcMethods = Pick<ReadonlyMap<string, RpcMethod>, 'get' | 'keys'>
 
+/** The size up to which a request is cheap to keep and to parse, so that a stranger may send it. */
+export const SMALL_MESSAGE_BYTES = 16 << 10
+
 export interface RpcLimits {
   /** Size of the largest message that a client can send. */
   readonly messageBytes: number
+  /**
+   * Called before a call may send a message above `SMALL_MESSAGE_BYTES`. Rejects with the error for a client
+   * that has not logged in. Returns undefined if none has to.
+   */
+  readonly requireLogin?: (headers: RpcHeaders) => Promise<void> | undefined
   /** Number of calls on one connection at the same time. */
   readonly calls: number
   /** Called when a call is refused, because there are too many. */

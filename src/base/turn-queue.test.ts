@@ -60,3 +60,21 @@ test('callers get their whole share again when turns are short', async () => {
 test('a caller does not wait while the turn has time', () => {
   expect(new TurnQueue(new ManualClock()).wait()).toBeUndefined()
 })
+
+test.each([50, 500])('%i long loops together take at most 8 ms of a turn', async loops => {
+  const clock = new ManualClock()
+  const queue = new TurnQueue(clock)
+  const loop = async () => {
+    await queue.yield()
+    for (let step = 0; step < 5; step++) {
+      clock.freeze(1)
+      await queue.pause()
+    }
+  }
+  for (let count = 0; count < loops; count++) void loop()
+  while (clock.mono() < 5 * loops) {
+    const beganMs = clock.mono()
+    await nextTurn(clock)
+    expect(clock.mono() - beganMs).toBeLessThanOrEqual(8)
+  }
+})

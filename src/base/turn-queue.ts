@@ -9,7 +9,7 @@
  * Most work of a request may come later, after a read or a sync. So the share shrinks while turns are too
  * long, and grows again slowly (AIMD, as in RFC 5681).
  *
- * Invariant: callers go on in the order of their calls.
+ * Invariant: callers that wait go on in the order of their calls.
  */
 import { type Clock, TurnBudget } from './clock.ts'
 import { Queue } from './queue.ts'
@@ -25,25 +25,33 @@ const TASKS_MAX = 256
 /** Largest number of callers that go on at once before any of their promises has run. */
 const BURST_MAX = 8
 
-export class TurnQueue {
+export class TurnQueue extends TurnBudget {
   readonly #clock: Clock
-  readonly #budget: TurnBudget
   readonly #waiting = new Queue<() => void>()
   #shareMs = SHARE_MS_MAX
   #burst = 0
   #isScheduled = false
 
   constructor(clock: Clock) {
+    super(clock)
     this.#clock = clock
-    this.#budget = new TurnBudget(clock)
   }
 
   /** Returns undefined if the caller may begin its work now, and otherwise a promise for its turn. */
   wait(): Promise<void> | undefined {
-    if (this.#waiting.length === 0 && this.#burst < BURST_MAX && !this.#budget.pause()) {
+    if (this.#waiting.length === 0 && this.#burst < BURST_MAX && !super.pause()) {
       if (this.#burst++ === 0) void Promise.resolve().then(this.#endBurst)
       return undefined
     }
+    return this.yield()
+  }
+
+  /** Lets a long loop go on while the turn has time, and then sends it to the end of the queue. */
+  override pause(): Promise<void> | undefined {
+    return super.pause() && this.yield()
+  }
+
+  override yield(): Promise<void> {
     return new Promise(resolve => {
       this.#waiting.push(resolve)
       if (!this.#isScheduled) this.#schedule()

@@ -1,5 +1,6 @@
 /** Gives a service its view of the broker. This is the only way from a service to the broker's parts. */
 import type { Address } from '../base/network.ts'
+import { TurnQueue } from '../base/turn-queue.ts'
 import type { Blobs } from '../broker/blobs/blobs.ts'
 import type { Broker } from '../broker/broker.ts'
 import type { StateMachine } from '../broker/internal-topics/internal-topic.ts'
@@ -58,7 +59,7 @@ export function serviceHostOf(
       addressesOf(broker, shared.httpPorts(), shared.ipAddresses()),
     ),
     insight: broker.insight,
-    turnBudget: context.turnBudget,
+    turnBudget: new TurnQueue(context.clock),
     allowsFaults: broker.allowsFaults,
     faultsFor: (operation, bucket) => context.interceptor?.faultsFor?.(operation, bucket),
     noteLimit: setting => context.limitHits.note<string>(setting),

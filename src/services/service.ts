@@ -179,7 +179,7 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
   /** The control over the brokers of a local cluster that allows faults. Undefined in any other. */
   readonly outages: OutageControl | undefined
   readonly pastTopics: PastTopics
-  /** The time in a turn of the event loop that all long loops of the broker share. */
+  /** The time in a turn of the event loop that all long loops of this service share. */
   readonly turnBudget: TurnBudget
   /** Whether `authenticate` takes nobody for ANONYMOUS. */
   readonly needsLogin: boolean

@@ -17,9 +17,11 @@ import {
   connectionIdOf,
   type RpcCaller,
   type RpcFailure,
+  type RpcLimits,
   type RpcMessage,
   type RpcMethod,
   type RpcMethods,
+  SMALL_MESSAGE_BYTES,
   STREAMING_BYTES,
   type StreamedBytes,
 } from '../rpc.ts'
@@ -56,8 +58,7 @@ export interface CallOptions {
   readonly methods: RpcMethods
   readonly clock: Clock
   readonly budget: TurnBudget
-  /** Size of the largest message that is received. */
-  readonly messageBytes: number
+  readonly limits: Pick<RpcLimits, 'messageBytes' | 'requireLogin'>
   readonly client: Pick<Connection, 'remote' | 'certificateSubject'>
 }
 
@@ -85,6 +86,8 @@ export class GrpcCall implements StreamEvents, RpcCaller {
   #sending: Promise<void> | undefined
   #unreleased: Set<StreamedBytes> | undefined
   #deadline: Timer | undefined
+  /** While the login is being checked, the client's window stays small, and no request is passed on. */
+  #login: 'unchecked' | 'checking' | 'valid' = 'unchecked'
   #isRunning = false
   #hasStarted = false
   #isInMessage = false
@@ -92,7 +95,7 @@ export class GrpcCall implements StreamEvents, RpcCaller {
 
   constructor(options: CallOptions) {
     this.#options = options
-    this.#received = new MessageReader(options.messageBytes)
+    this.#received = new MessageReader(options.limits.messageBytes)
     const { headers, methods, clock } = options
     try {
       this.#method = findMethod(headers, methods)
@@ -119,7 +122,9 @@ export class GrpcCall implements StreamEvents, RpcCaller {
       for (const message of this.#received.read(bytes)) {
         this.#requests.push(message)
         this.#options.stream.keep(MESSAGE_OVERHEAD)
+        this.#checkLoginFor(message.length)
       }
+      this.#checkLoginFor(this.#received.unfinishedBytes - PREFIX_BYTES)
       this.#goOn()
     } catch (error) {
       this.#fail(error)
@@ -136,10 +141,21 @@ export class GrpcCall implements StreamEvents, RpcCaller {
     this.#stop()
   }
 
+  #checkLoginFor(messageBytes: number): void {
+    if (messageBytes <= SMALL_MESSAGE_BYTES || this.#login !== 'unchecked') return
+    const checking = this.#options.limits.requireLogin?.(name => this.#header(name))
+    this.#login = checking ? 'checking' : 'valid'
+    const admit = () => {
+      this.#login = 'valid'
+      this.#goOn()
+    }
+    checking?.then(admit).catch(error => this.#fail(error))
+  }
+
   /** Does what the requests that have arrived allow. */
   #goOn(): void {
     const method = this.#method
-    if (!method || this.#hasEnded) return
+    if (!method || this.#hasEnded || this.#login === 'checking') return
     const count = this.#requests.length
     if (!('unary' in method)) this.#wake?.()
     else if (count > 1 || (this.#hasAllRequests && count === 0))
@@ -205,6 +221,10 @@ export class GrpcCall implements StreamEvents, RpcCaller {
   async *#readRequests(): AsyncIterable<Buffer> {
     const { stream } = this.#options
     while (!this.#hasEnded) {
+      if (this.#login === 'checking') {
+        await new Promise<void>(resolve => (this.#wake = resolve))
+        continue
+      }
       const request = this.#requests.shift()
       if (request) {
         const more = Math.max(0, request.length - this.#keptBytes)
@@ -212,6 +232,8 @@ export class GrpcCall implements StreamEvents, RpcCaller {
         stream.use(PREFIX_BYTES + request.length, more - MESSAGE_OVERHEAD)
         this.hasBegun = true
         if (!this.#hasEnded) yield request
+        // A procedure that sends nothing would otherwise take all buffered requests in one turn.
+        if (this.#requests.length > 0) await this.#options.budget.pause()
       } else if (this.#hasAllRequests) return
       else {
         // Only now, because a request that the procedure does not take would keep the room.

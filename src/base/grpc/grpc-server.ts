@@ -7,7 +7,7 @@
  * A connection without calls is closed after a while. The client hears of it, and connects again when it has
  * something to ask.
  */
-import { type Clock, type Timer, TurnBudget } from '../clock.ts'
+import type { Clock, Timer, TurnBudget } from '../clock.ts'
 import { ConnectionClock, failConnection } from '../connection-fault.ts'
 import type { HttpHandler } from '../http/http.ts'
 import type { MemoryPool } from '../memory-pool.ts'
@@ -46,7 +46,7 @@ export class GrpcServer {
     this.#limits = limits
     this.#turns = new TurnQueue(clock)
     this.#handler = request => this.#turns.run(() => handler(request))
-    this.#budget = new TurnBudget(clock)
+    this.#budget = new TurnQueue(clock)
   }
 
   /** Serves a client. The caller passes on the events of the connection. */
@@ -54,10 +54,10 @@ export class GrpcServer {
     const clock = new ConnectionClock(this.#clock, error => failConnection(client, error))
     const methods = this.#methods
     const budget = this.#budget
-    const { messageBytes } = this.#limits
+    const limits = this.#limits
     const open: OpenStream = (stream, headers) =>
       isGrpc(headers)
-        ? new GrpcCall({ stream, headers, methods, clock, budget, messageBytes, client })
+        ? new GrpcCall({ stream, headers, methods, clock, budget, limits, client })
         : new HttpCall(stream, headers, this.#handler, client, budget)
     const http2 = new Http2Connection(client, clock, this.#limits, accountsOf(this.memory), open, this.#turns)
     this.#checkStallsLater()

@@ -7,6 +7,7 @@
  * - A client never gets a complete response whose body has failed, or has another length than announced.
  */
 import type { TurnBudget } from '../clock.ts'
+import { SMALL_MESSAGE_BYTES } from '../rpc.ts'
 import { type HttpBody, HttpError, type HttpResponse, isHeaderName, type WritePart } from './http.ts'
 
 const NOTHING: Buffer = Buffer.alloc(0)
@@ -56,7 +57,7 @@ export interface BodySource {
 }
 
 /** Returns the body that a handler gets. */
-export function bodyOf(source: BodySource): HttpBody {
+export function bodyOf(source: BodySource, budget: TurnBudget): HttpBody {
   let isUsed = false
   const begin = () => {
     // The rest of a body must not look like the whole.
@@ -68,7 +69,10 @@ export function bodyOf(source: BodySource): HttpBody {
     async read(bytesMax) {
       if ((source.contentLength ?? 0) > bytesMax) throw new HttpError(refusalOf(413))
       begin()
-      return source.readWhole(bytesMax)
+      const body = await source.readWhole(bytesMax)
+      // The handler parses it next, and hundreds of bodies may have ended in this turn.
+      if (body.length > SMALL_MESSAGE_BYTES) await budget.yield()
+      return body
     },
     [Symbol.asyncIterator]() {
       begin()

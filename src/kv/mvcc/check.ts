@@ -1,5 +1,6 @@
 /** Refuses invalid transactions before they are written to the log, with etcd's rules and errors. */
 import { decodeMessage } from '../../protocol/protobuf/protobuf-message.ts'
+import { FieldBudget } from '../../protocol/protobuf/protobuf-reader.ts'
 import { KvError } from '../errors.ts'
 import type { Limits } from '../limits.ts'
 import { type PutRequest, type RequestOp, TxnRequest } from '../messages.ts'
@@ -37,7 +38,7 @@ function checkOperations(
   { compare, success, failure }: TxnRequest,
   limits: Limits,
   operationsMax: number,
-  total: { left: number; comparisonsLeft: number },
+  total: { left: number; comparisonsLeft: number; fields?: FieldBudget },
   depth: number,
 ): void {
   const longest = Math.max(compare.length, success.length, failure.length)
@@ -50,8 +51,15 @@ function checkOperations(
     if (range) checkRange(range)
     if (put) checkPut(put)
     if (deleteRange) checkKeys(deleteRange)
-    if (txn)
-      checkOperations(decodeMessage(TxnRequest, txn), limits, operationsMax - longest, total, depth + 1)
+    if (!txn) continue
+    total.fields ??= new FieldBudget()
+    checkOperations(
+      decodeMessage(TxnRequest, txn, total.fields),
+      limits,
+      operationsMax - longest,
+      total,
+      depth + 1,
+    )
   }
 }
 

@@ -14,7 +14,7 @@
  * - A message that contains itself has the inner one as `encoded` bytes, because TypeScript could not derive
  *   its type.
  */
-import { ProtobufReader, WireType } from './protobuf-reader.ts'
+import { type FieldBudget, ProtobufReader, WireType } from './protobuf-reader.ts'
 import { ProtobufWriter } from './protobuf-writer.ts'
 
 type Kind = 'int64' | 'id64' | 'unsignedId64' | 'bool' | 'bytes' | 'string' | 'encoded' | 'message'
@@ -143,9 +143,16 @@ export function completeMessage<F extends ProtobufFields>(
   return { ...planOf(fields).empty, ...value } as DecodedMessage<F>
 }
 
-/** Decodes a message of a client. Throws `DecodeError` if it is invalid, or has very many fields. */
-export function decodeMessage<F extends ProtobufFields>(fields: F, source: Buffer): DecodedMessage<F> {
-  return read(fields, new ProtobufReader(source), false) as DecodedMessage<F>
+/**
+ * Decodes a message of a client. Throws `DecodeError` if it is invalid, or has very many fields. The
+ * `encoded` parts of one request should share a `budget`.
+ */
+export function decodeMessage<F extends ProtobufFields>(
+  fields: F,
+  source: Buffer,
+  budget?: FieldBudget,
+): DecodedMessage<F> {
+  return read(fields, new ProtobufReader(source, 0, source.length, budget), false) as DecodedMessage<F>
 }
 
 /** Decodes a message that this program has written or has asked for. It may have any number of fields. */
@@ -193,7 +200,10 @@ function readElements(
     return
   }
   const packed = reader.message()
-  while (!packed.isAtEnd) elements.push(readValue(field, packed, isStrict))
+  while (!packed.isAtEnd) {
+    packed.countField()
+    elements.push(readValue(field, packed, isStrict))
+  }
 }
 
 function readValue({ kind, fields }: ProtobufField, reader: ProtobufReader, isStrict: boolean): unknown {

@@ -18,6 +18,11 @@ const VARINT_BYTES_MAX = 10
 /** Largest number of fields in a message, including its nested messages. */
 const FIELDS_MAX = 100_000
 
+/** The number of fields that may still be read. */
+export class FieldBudget {
+  fieldsLeft = FIELDS_MAX
+}
+
 export class ProtobufReader {
   readonly #buffer: Buffer
   readonly #end: number
@@ -25,10 +30,10 @@ export class ProtobufReader {
    * Number of fields that may still be read. A message and its nested messages share this object, so the
    * limit applies to all of them together.
    */
-  readonly #budget: { fieldsLeft: number }
+  readonly #budget: FieldBudget
   #position: number
 
-  constructor(buffer: Buffer, start = 0, end = buffer.length, budget = { fieldsLeft: FIELDS_MAX }) {
+  constructor(buffer: Buffer, start = 0, end = buffer.length, budget = new FieldBudget()) {
     this.#buffer = buffer
     this.#position = start
     this.#end = end
@@ -44,9 +49,14 @@ export class ProtobufReader {
     return this.#position >= this.#end
   }
 
+  /** Counts a field, or an element of a packed one, which has no tag. */
+  countField(): void {
+    if (this.#budget.fieldsLeft-- === 0) this.#fail(`it has more than ${FIELDS_MAX} fields`)
+  }
+
   /** Returns the tag of the next field. The tag is the field number times 8, plus the wire type. */
   tag(): number {
-    if (this.#budget.fieldsLeft-- === 0) this.#fail(`it has more than ${FIELDS_MAX} fields`)
+    this.countField()
     const tag = this.integer()
     if (tag < 8 || tag > 0xffff_ffff) this.#fail('no field has this number')
     return tag

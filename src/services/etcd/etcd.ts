@@ -45,10 +45,10 @@ export async function open(host: Host): Promise<Service> {
   const limits = limitsOf(host)
   const bodyBytesMax = JSON_RATIO * limits.messageBytes
   return {
-    http: async request => web.answer({ ...request, body: await request.body.read(bodyBytesMax) }),
+    http: async request => web.answer({ ...request, body: await web.readBody(request, bodyBytesMax) }),
     grpc: methodsOnceOpen(opening, () => procedures.open().then(() => procedures.byPath)),
     needsLogin: () => authorizer.needsLogin,
-    limits,
+    limits: { ...limits, requireLogin: headers => authorizer.requireLogin(headers) },
     close: () => web.close(),
   }
 }

@@ -7,7 +7,6 @@
  *
  *     analyzer ─► threads with `src/schemas`, for all work on the texts of schemas
  */
-import { TurnBudget } from '../../base/clock.ts'
 import type { Service, ServiceHost } from '../service.ts'
 import { RegistryAccess } from './access.ts'
 import { ThreadedAnalyzer } from './analyzer.ts'
@@ -36,7 +35,7 @@ export async function open(host: ServiceHost<typeof settings>): Promise<Service>
     analyzerUntil: (deadlineMs, signal) => analyzer.until(deadlineMs, signal),
   })
   await store.start()
-  const turns = new TurnBudget(clock)
+  const turns = host.turnBudget
   const recordCheck = new RecordCheck(store, analyzer, turns, logger)
   const responses = new Map<number, number>([[200, 0]])
   registerMetrics(host, store, recordCheck, responses)

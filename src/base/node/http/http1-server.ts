@@ -9,7 +9,7 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { freeNow } from '../../buffer-pool.ts'
-import { type Clock, TurnBudget } from '../../clock.ts'
+import type { Clock, TurnBudget } from '../../clock.ts'
 import { runGuarded } from '../../connection-fault.ts'
 import {
   HTTP1_CONNECTIONS_MAX,
@@ -91,7 +91,7 @@ export class Http1Server {
     const { clock, requestMs, bodiesBytesMax, partsBytes } = this.#limits
     this.#bodies = { clock, requestMs, freeBytes: bodiesBytesMax }
     this.#parts = new MemoryPool(clock, 0.75 * partsBytes)
-    this.#budget = new TurnBudget(clock)
+    this.#budget = new TurnQueue(clock)
     this.#turns = new TurnQueue(clock)
     this.#pieces = new TinyPieces(clock, () => [...this.#byAddress.values()].flatMap(own => [...own]))
   }
@@ -195,7 +195,7 @@ export class Http1Server {
           return name === CLIENT_HOST ? clientHost : request.headers[name]?.toString()
         },
         headerNames: () => Object.keys(request.headers),
-        body: bodyOf(body),
+        body: bodyOf(body, this.#budget),
         signal: gone.signal,
         free: freeOwn,
         disconnect: () => void response.destroy(),

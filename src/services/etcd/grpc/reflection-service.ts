@@ -77,9 +77,7 @@ function answerTo(
 
 /** Finds the file with a message or a service, or with a part of one, such as a field or a procedure. */
 function findSymbol(symbol: string, files: readonly DescribedFile[]): DescribedFile | undefined {
-  for (let name = symbol; name !== ''; name = name.slice(0, Math.max(0, name.lastIndexOf('.')))) {
-    const file = files.find(({ symbols }) => symbols.has(name))
-    if (file) return file
-  }
-  return undefined
+  // The client chooses the symbol, so the loop is over the known names.
+  const contains = (name: string) => symbol === name || symbol.startsWith(`${name}.`)
+  return files.find(({ symbols }) => symbols.values().some(contains))
 }

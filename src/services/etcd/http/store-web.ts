@@ -4,7 +4,8 @@
  * The store starts with the first request for keys. Until then, health, version and metrics are answered
  * without it.
  */
-import { type HttpRequest, type HttpResponse, pathOf, queryOf } from '../../../base/http/http.ts'
+import { HttpError, type HttpRequest, type HttpResponse, pathOf, queryOf } from '../../../base/http/http.ts'
+import { SMALL_MESSAGE_BYTES } from '../../../base/rpc.ts'
 import { ALL_RIGHTS } from '../../../kv/access/kv-authorizer.ts'
 import { KvError, type KvErrorName } from '../../../kv/errors.ts'
 import type { EtcdMethods } from '../grpc/method.ts'
@@ -17,9 +18,8 @@ import { failureOf, httpStatusOf, json, RequestError, text } from './responses.t
 import { TRANSACTIONS_PATH, Transactions, type TransactionsOptions } from './transactions.ts'
 
 /** The parameters of the paths that begin with `/kv/v1/`. */
-const PARAMETERS = 'after isolation lease limit prefix redirect revision serializable transaction wait'.split(
-  ' ',
-)
+export const KEY_API_PARAMETERS =
+  'after isolation lease limit prefix redirect revision serializable transaction wait'.split(' ')
 const PATHS_WITHOUT_STORE = ['/v3/maintenance/status', '/v3/auth/status', '/v3/auth/authenticate']
 /** The errors after which a client needs to log in. */
 const LOGIN_ERRORS: ReadonlySet<KvErrorName> = new Set(['USER_EMPTY', 'INVALID_TOKEN', 'LOGIN_FAILED'])
@@ -49,6 +49,23 @@ export class StoreWeb {
   /** Ends all transactions. */
   close(): void {
     this.#transactions.close()
+  }
+
+  /** Returns the body of a request. A client that has not logged in may send only a small one. */
+  async readBody({ method, url, header, body }: HttpRequest, bytesMax: number): Promise<Buffer> {
+    const mayBeLarge =
+      (method === 'POST' || method === 'PUT') &&
+      Number(header('content-length') ?? Infinity) > SMALL_MESSAGE_BYTES
+    if (!mayBeLarge) return body.read(SMALL_MESSAGE_BYTES)
+    try {
+      await this.#options.authorizer.requireLogin(header)
+    } catch (error) {
+      // Without a length, it may still be a small request that needs no login.
+      return body.read(SMALL_MESSAGE_BYTES).catch(() => {
+        throw new HttpError(responseToError(error, url))
+      })
+    }
+    return body.read(bytesMax)
   }
 
   async answer(request: HttpRequest<Buffer>): Promise<HttpResponse> {
@@ -106,19 +123,24 @@ export class StoreWeb {
       const { clock } = this.#options
       return await answerKeys(keyPath, { request, query, store, clock, authorizer, rights, transaction })
     } catch (error) {
-      const failure = failureOf(error)
-      if (error instanceof KvError && LOGIN_ERRORS.has(error.error))
-        return json(401, failure, { 'www-authenticate': 'Basic realm="loggerhead"' })
-      return json(httpStatusOf(failure.code), failure)
+      return responseToError(error, path)
     }
   }
 }
 
+/** The gateway has etcd's statuses. Only the API for keys asks for a password. */
+function responseToError(error: unknown, path: string): HttpResponse {
+  const failure = failureOf(error)
+  if (path.startsWith('/kv/v1/') && error instanceof KvError && LOGIN_ERRORS.has(error.error))
+    return json(401, failure, { 'www-authenticate': 'Basic realm="loggerhead"' })
+  return json(httpStatusOf(failure.code), failure)
+}
+
 /** Throws if a parameter is unknown. A write with a misspelt `transaction` must not take effect at once. */
 function requireKnownParameters(query: URLSearchParams): void {
-  const unknown = [...query.keys()].find(name => !PARAMETERS.includes(name))
+  const unknown = [...query.keys()].find(name => !KEY_API_PARAMETERS.includes(name))
   if (unknown !== undefined)
-    throw new RequestError(`${unknown.slice(0, 100)} is no parameter: use ${PARAMETERS.join(', ')}`)
+    throw new RequestError(`${unknown.slice(0, 100)} is no parameter: use ${KEY_API_PARAMETERS.join(', ')}`)
 }
 
 /** Returns where the leader of the store is, unless it is this broker. */
