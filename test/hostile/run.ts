@@ -26,9 +26,10 @@ import { batchSuite } from './batches.ts'
 import { kafkaSuites } from './kafka/suites.ts'
 import type { Usage } from './probe.ts'
 import { type ProbedBroker, startProbedBroker } from './probed-broker.ts'
+import { securedServicesSuite, servicesSuite } from './services.ts'
 import type { HostileRequest, HostileSuite } from './suite.ts'
 
-const SUITES: readonly HostileSuite[] = [...kafkaSuites, batchSuite]
+const SUITES: readonly HostileSuite[] = [...kafkaSuites, batchSuite, servicesSuite, securedServicesSuite]
 
 const TURN_CPU_MS_MAX = 250
 const TURN_CPU_MS_TARGET = 20

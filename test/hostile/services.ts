@@ -1,0 +1,109 @@
+/**
+ * The suites for all ports other than Kafka's. `services/` derives their requests from schemas and tables.
+ */
+import { readFileSync } from 'node:fs'
+import { until } from '../../compat-tests/support/process.ts'
+import type { Services } from '../../src/services/catalogue.ts'
+import { SERVICES } from '../../src/services/index.ts'
+import { parseLog } from '../attack/target.ts'
+import type { ProbedBroker } from './probed-broker.ts'
+import { nbdRequestsOf, nfsRequestsOf } from './services/export-requests.ts'
+import { httpRequestsOf } from './services/http-requests.ts'
+import { httpRoutesOf } from './services/http-routes.ts'
+import {
+  ask,
+  fillBucket,
+  fillFileSystem,
+  fillRegistry,
+  fillStore,
+  fillTopics,
+  fillVolume,
+  LARGE,
+  type Target,
+} from './services/state.ts'
+import { storeRequestsOf } from './services/store-requests.ts'
+import type { HostileRequest, HostileSuite } from './suite.ts'
+
+const PORTS = (SERVICES as Services).flatMap(({ port }) => port ?? [])
+const SETTINGS = {
+  ...Object.fromEntries(PORTS.map(({ setting, scheme = 'http' }) => [setting, `${scheme}://127.0.0.1:0`])),
+  'loggerhead.http.host': '127.0.0.1',
+  'loggerhead.events.push.allowed.networks': '127.0.0.0/8',
+  'auto.create.topics.enable': 'false',
+}
+const ADMIN = { name: 'admin', password: 'admin-secret' }
+
+/** The services of a broker without logins. */
+export const servicesSuite: HostileSuite = {
+  name: 'services',
+  options: () => ({ settings: SETTINGS }),
+  async generate(broker) {
+    const target = { ports: await portsOf(broker), login: {} }
+    const [uploadId, handles] = await Promise.all([
+      fillBucket(target),
+      fillFileSystem(target),
+      ...[fillStore, fillTopics, fillRegistry, fillVolume].map(fill => fill(target)),
+    ])
+    const routes = await httpRoutesOf(target, uploadId)
+    return readsFirst([
+      ...nbdRequestsOf(target),
+      ...nfsRequestsOf(target, handles),
+      ...routes.flatMap(route => [...httpRequestsOf(route, target)]),
+    ])
+  },
+}
+
+/** With SASL and ACLs: the key-value store for its administrator, and all HTTP ports for a stranger. */
+export const securedServicesSuite: HostileSuite = {
+  name: 'secured services',
+  options: () => ({
+    listeners: ['SASL_PLAINTEXT://127.0.0.1:0'],
+    settings: {
+      ...SETTINGS,
+      'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+      'super.users': `User:${ADMIN.name}`,
+      'loggerhead.users': `${ADMIN.name}:${ADMIN.password}`,
+    },
+  }),
+  async generate(broker) {
+    const ports = await portsOf(broker)
+    const stranger = { ports, login: {} }
+    const admin = { ports, login: { authorization: `Basic ${btoa(`${ADMIN.name}:${ADMIN.password}`)}` } }
+    const withToken = { ports, login: { token: '' } }
+    const prepare = async () => {
+      withToken.login.token = JSON.parse(await ask(stranger, 'kv', 'POST /v3/auth/authenticate', ADMIN)).token
+      await fillStore(withToken)
+    }
+    const routes = await httpRoutesOf(admin, LARGE)
+    const ofStranger = [
+      ...(await storeRequestsOf(stranger)),
+      ...routes.flatMap(route => [...httpRequestsOf(route, stranger)]),
+    ]
+      // Other fields are behind the same refusal. Wrong passwords come last, because they throttle the
+      // address.
+      .filter(({ name }) => /degenerate bodies|:path|reflection|health|authenticate|login/i.test(name))
+    return [
+      ...readsFirst(await storeRequestsOf(withToken))
+        .filter(({ name }) => !/authenticate/i.test(name))
+        .map(request => ({ ...request, prepare })),
+      ...ofStranger.map(request => ({ ...request, name: `stranger, ${request.name}` })),
+    ]
+  },
+}
+
+async function portsOf({ logFile }: ProbedBroker): Promise<Target['ports']> {
+  const findLine = () => parseLog(readFileSync(logFile, 'utf8')).find(({ event }) => event === 'ready')
+  const ready = await until('the log line "ready"', findLine)
+  const portOf = (field: string) => (ready[field] as { port: number }[])[0]!.port
+  return {
+    http: portOf('http'),
+    ...Object.fromEntries(PORTS.map(({ name, readyField = name }) => [name, portOf(readyField)])),
+  }
+}
+
+/** Orders requests so that the large state lasts as long as possible. */
+function readsFirst(requests: readonly HostileRequest[]): HostileRequest[] {
+  const rankOf = ({ name }: HostileRequest) =>
+    /GET|HEAD|READ|\/range/i.test(name) ? 0 : /delete|remove/i.test(name) ? 2 : 1
+  return requests.toSorted((a, b) => rankOf(a) - rankOf(b))
+}
