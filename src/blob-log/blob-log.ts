@@ -89,6 +89,8 @@ export interface BlobMachine {
   /** The commands that may be sent again if nobody knows whether they have run. */
   readonly idempotent: ReadonlySet<string>
   readonly queries: Operations<View>
+  /** The queries that collect hundreds of entries. A broker runs only a few of them at a time. */
+  readonly listings?: ReadonlySet<string>
 }
 
 type Call<Table> = <Name extends keyof Table & string>(

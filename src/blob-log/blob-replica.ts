@@ -8,6 +8,7 @@
  */
 import type { BufferPool } from '../base/buffer-pool.ts'
 import type { Clock, TurnBudget } from '../base/clock.ts'
+import type { Semaphore } from '../base/semaphore.ts'
 import type { Subscribers } from '../base/subscribers.ts'
 import type { PartitionReplicatedLog } from '../cluster/partitions/partition-replicated-log.ts'
 import type { Replay } from '../cluster/partitions/replicated-log.ts'
@@ -27,6 +28,8 @@ export interface BlobReplicaOptions extends Pick<GarbageCollectorOptions, 'clean
   readonly pool: BufferPool
   readonly clock: Clock
   readonly turnBudget: TurnBudget
+  /** Limits the `listings` of all replicas, and with them their memory and their part of a turn. */
+  readonly listingSlots: Semaphore
 }
 
 /** A `BlobReader` whose queries are not known to the type checker. */
@@ -43,6 +46,7 @@ export class BlobReplica {
   readonly #views: OpenViews
   readonly #runner: CommandRunner
   readonly #collector: GarbageCollector
+  readonly #listingSlots: Semaphore
   #applying: Promise<void> | undefined
 
   private constructor(options: BlobReplicaOptions, index: BlobIndex) {
@@ -51,6 +55,7 @@ export class BlobReplica {
     this.index = index
     this.#machine = machine
     this.#log = log
+    this.#listingSlots = options.listingSlots
     this.#views = new OpenViews(clock)
     this.#collector = new GarbageCollector({ ...parts, views: this.#views })
     const applyPart: BlobIndex['apply'] = async part => {
@@ -105,8 +110,10 @@ export class BlobReplica {
   }
 
   #readerOf(view: IndexView): AnyReader {
-    const read = async (name: string, input: unknown) =>
+    const run = async (name: string, input: unknown) =>
       find<View>(this.#machine.queries, name)(view, input as never)
+    const read = (name: string, input: unknown) =>
+      this.#machine.listings?.has(name) ? this.#listingSlots.run(() => run(name, input)) : run(name, input)
     return { read, close: this.#views.add(view) }
   }
 }

@@ -32,6 +32,7 @@ import { type BlobOwner, HostedReplica } from './hosted-replica.ts'
 
 /** The memory for batches that is kept for reuse. */
 const POOL_BYTES = 8 << 20
+const LISTINGS_MAX = 4
 const CALL_TIMEOUT_MS = 10_000
 /** The bytes of the calls to one broker that have no answer. A query counts as a part of a large answer. */
 const WINDOW_BYTES = 2 << 20
@@ -41,6 +42,7 @@ export class Blobs {
   readonly #context: BrokerContext
   readonly #engines: BlobEngines
   readonly #pool = new BufferPool(POOL_BYTES)
+  readonly #listingSlots = new Semaphore(LISTINGS_MAX)
   /** By the id of their topic. */
   readonly #hosted = new Map<string, HostedReplica>()
   readonly #windows = new Map<number, Semaphore>()
@@ -79,6 +81,7 @@ export class Blobs {
       cleaner,
       clock,
       turnBudget,
+      listingSlots: this.#listingSlots,
     }).catch(async error => {
       await release()
       throw error

@@ -9,10 +9,11 @@
  * - No id is used twice, not even after a restart. So a late chunk never reaches another user's tunnel.
  * - When a peer link is lost, both brokers close the tunnels that have used it.
  */
-import { type Clock, nextTurn } from '../../base/clock.ts'
+import type { Clock } from '../../base/clock.ts'
 import type { Address, Connection } from '../../base/network.ts'
 import type { Random } from '../../base/random.ts'
 import { Semaphore } from '../../base/semaphore.ts'
+import { TurnQueue } from '../../base/turn-queue.ts'
 import { TunnelMessage } from '../../cluster/links/peer-messages.ts'
 import { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import type { PeerClient, PeerRequest, Peers } from '../../cluster/links/peers.ts'
@@ -56,10 +57,13 @@ export class Tunnels {
   readonly #ends = new Map<string, { readonly end: TunnelEnd; readonly nodeId: number }>()
   readonly #inFlight = new Map<number, { readonly small: Semaphore; readonly large: Semaphore }>()
   readonly #idPrefix: string
+  /** The share of the event loop for all clients of services together. */
+  readonly #turns: TurnQueue
   #lastId = 0
 
   constructor(options: TunnelsOptions) {
     this.#options = options
+    this.#turns = new TurnQueue(options.clock)
     this.#idPrefix = options.random.bytes(12).toString('base64url')
     options.peers.onLost.subscribe(lostId => {
       for (const { end, nodeId } of this.#ends.values()) if (nodeId === lostId) end.close()
@@ -130,12 +134,12 @@ export class Tunnels {
 
   async #send(tunnel: Tunnel, kind: number, chunk: Buffer): Promise<number> {
     const { id, nodeId, client, isClientEnd } = tunnel
-    const { clock, peers } = this.#options
+    const { peers } = this.#options
     if (nodeId === this.#options.nodeId && kind === Kind.DATA && !isClientEnd)
       return this.#handOver(tunnel, chunk)
     const body = encode(TunnelMessage, 0, { id, isFromClient: isClientEnd, kind, chunk })
     // Without this, all chunks of a large response would pass in one turn of the event loop.
-    if (nodeId === this.#options.nodeId) await nextTurn(clock)
+    if (nodeId === this.#options.nodeId) await this.#turns.yield()
     return (await peers.call(nodeId, PeerMethod.SERVE_CLIENT, body, RECEIPT_MS, client)).readUInt8()
   }
 
@@ -144,7 +148,7 @@ export class Tunnels {
    * message. With a copy for each, the garbage collector took most of the time of a search.
    */
   async #handOver(tunnel: Tunnel, chunk: Buffer): Promise<number> {
-    await nextTurn(this.#options.clock)
+    await this.#turns.yield()
     // An end that has closed has released its buffers.
     if (!this.#ends.has(keyOf(tunnel))) return Receipt.CLOSED
     return this.#receive({ ...tunnel, isClientEnd: true }, Kind.DATA, chunk)

@@ -15,6 +15,7 @@ import { DecodeError } from '../reader.ts'
 export const WireType = { VARINT: 0, FIXED64: 1, BYTES: 2, FIXED32: 5 } as const
 
 const VARINT_BYTES_MAX = 10
+const WORDS = new DataView(new ArrayBuffer(8))
 /** Largest number of fields in a message, including its nested messages. */
 const FIELDS_MAX = 100_000
 
@@ -77,11 +78,18 @@ export class ProtobufReader {
   }
 
   varint(): bigint {
-    let value = 0n
-    for (let i = 0; i < VARINT_BYTES_MAX; i++) {
+    // Each operation with a bigint allocates, so the bits are collected in two numbers.
+    let low = 0
+    let high = 0
+    for (let shift = 0; shift < 7 * VARINT_BYTES_MAX; shift += 7) {
       const byte = this.#buffer[this.#take(1)]!
-      value |= BigInt(byte & 0x7f) << BigInt(7 * i)
-      if (byte < 0x80) return BigInt.asUintN(64, value)
+      const bits = byte & 0x7f
+      if (shift < 32) low |= bits << shift
+      if (shift >= 28) high |= shift === 28 ? bits >> 4 : bits << (shift - 32)
+      if (byte >= 0x80) continue
+      WORDS.setInt32(0, high)
+      WORDS.setInt32(4, low)
+      return WORDS.getBigUint64(0)
     }
     return this.#fail('a varint has more than 10 bytes')
   }

@@ -200,3 +200,30 @@ test('answers several requests on one connection, one after another', async () =
   }
   socket.destroy()
 })
+
+test('closes the connection with the oldest unread response when their memory is full', async () => {
+  const body = Buffer.alloc(32 << 20)
+  const { url } = await serve(() => ({ status: 200, body }), { unreadBytesMax: 2 * body.length })
+  const responses = [await fetch(url), await fetch(url), await fetch(url)]
+  const outcomes = await Promise.allSettled(responses.map(response => response.arrayBuffer()))
+  expect(outcomes.map(({ status }) => status)).toEqual(['rejected', 'fulfilled', 'fulfilled'])
+})
+
+test('clients that hang up cannot queue any number of requests, nor keep out health checks', async () => {
+  const work = Promise.withResolvers<HttpResponse>()
+  const respond = ({ url, disconnect }: HttpRequest) => {
+    if (url !== '/slow') return hello
+    disconnect!()
+    return work.promise
+  }
+  const { url, listener } = await serve(respond, { connectionsMax: 10, prefers: path => path === '/health' })
+  for (let count = 0; count < 110; count++) {
+    const socket = connect(listener.address.port, '127.0.0.1').resume()
+    socket.write('GET /slow HTTP/1.1\r\nhost: a\r\n\r\n')
+    await once(socket, 'close')
+  }
+  expect((await fetch(url)).status).toBe(503)
+  expect((await fetch(`${url}/health`)).status).toBe(200)
+  work.resolve(hello)
+  expect((await fetch(url)).status).toBe(200)
+})

@@ -14,6 +14,7 @@ import { runGuarded } from '../../connection-fault.ts'
 import {
   HTTP1_CONNECTIONS_MAX,
   type Http1Limits,
+  HttpError,
   type HttpHandler,
   type HttpResponse,
 } from '../../http/http.ts'
@@ -21,6 +22,7 @@ import {
   type BodySink,
   bodyOf,
   type Reply,
+  refusalOf,
   replyOf,
   responseTo,
   streamBody,
@@ -41,6 +43,7 @@ import { afterTick } from '../time/real-time.ts'
 import { certificateSubjectOf } from '../tls-acceptor.ts'
 import { type Http1Bodies, Http1Body } from './http1-body.ts'
 import { TinyPieces } from './tiny-pieces.ts'
+import { UnreadResponses } from './unread-responses.ts'
 
 export interface Http1ServerLimits extends Http1Limits {
   /** Maximum size of the whole bodies of all requests that are under way. */
@@ -49,6 +52,10 @@ export interface Http1ServerLimits extends Http1Limits {
   readonly stalledMs: number
   /** Memory for answers that come in pieces. Each keeps room for one piece to its end. */
   readonly partsBytes: number
+  /** Memory for whole answers that clients have not read yet. */
+  readonly unreadBytesMax: number
+  /** Returns whether a request is served however many others are under way, as a health check is. */
+  readonly prefers?: (url: string) => boolean
   /** The clock by which a client is late with a body, or stalls in one. */
   readonly clock: Clock
 }
@@ -60,6 +67,8 @@ export interface LastRequest {
 }
 
 const HEADER_BYTES_MAX = 16 << 10
+/** The number by which the requests under way may exceed the connections. */
+const ABANDONED_MAX = 100
 /** Size of the slices in which pieces are written. A client that takes one has made progress. */
 const SLICE_BYTES = 128 << 10
 const LIMITS: Http1ServerLimits = {
@@ -68,6 +77,7 @@ const LIMITS: Http1ServerLimits = {
   requestMs: 30_000,
   stalledMs: 75_000, // longer than the usual interval between two requests for metrics
   partsBytes: 64 << 20,
+  unreadBytesMax: 256 << 20, // a small download of S3 for each connection
   clock: new NodeClock(),
 }
 
@@ -76,6 +86,7 @@ export class Http1Server {
   readonly #limits: Http1ServerLimits
   readonly #bodies: Http1Bodies
   readonly #parts: MemoryPool
+  readonly #unread: UnreadResponses
   readonly #budget: TurnBudget
   readonly #turns: TurnQueue
   readonly #lastRequests = new WeakMap<Socket, LastRequest>()
@@ -84,6 +95,8 @@ export class Http1Server {
   readonly #byAddress = new Map<string | undefined, Set<Socket>>()
   #server: Server | undefined
   #connections = 0
+  /** The requests whose handler has not returned, including those whose client has gone. */
+  #requests = 0
 
   constructor(handler: HttpHandler, limits: Partial<Http1ServerLimits>) {
     this.#handler = handler
@@ -91,6 +104,7 @@ export class Http1Server {
     const { clock, requestMs, bodiesBytesMax, partsBytes } = this.#limits
     this.#bodies = { clock, requestMs, freeBytes: bodiesBytesMax }
     this.#parts = new MemoryPool(clock, 0.75 * partsBytes)
+    this.#unread = new UnreadResponses(this.#limits.unreadBytesMax)
     this.#budget = new TurnQueue(clock)
     this.#turns = new TurnQueue(clock)
     this.#pieces = new TinyPieces(clock, () => [...this.#byAddress.values()].flatMap(own => [...own]))
@@ -183,7 +197,11 @@ export class Http1Server {
     response.setTimeout(0)
     const clientHost = request.socket.remoteAddress ?? ''
     let answer: HttpResponse
+    this.#requests++
     try {
+      // Otherwise a client that hangs up after each request could queue any amount of work.
+      if (this.#requests > this.connectionsMax + ABANDONED_MAX && !this.#limits.prefers?.(request.url ?? ''))
+        throw new HttpError(refusalOf(503))
       await this.#turns.wait()
       answer = await this.#handler({
         method: request.method ?? '',
@@ -203,6 +221,7 @@ export class Http1Server {
     } catch (error) {
       answer = responseTo(error)
     }
+    this.#requests--
     // A stream may last for days, and does not need the body any more.
     body.release()
     try {
@@ -246,6 +265,7 @@ export class Http1Server {
   ): Promise<void> {
     if (response.destroyed) return
     response.setTimeout(this.#limits.stalledMs)
+    this.#unread.add(response, bytes.length)
     if (received.hasEnded) return void writeHead(response, status, headers).end(bytes)
     // If the connection closed while the client still sends, a reset could overtake the response.
     flushHead(writeHead(response, status, { ...headers, connection: 'close' }))

@@ -43,7 +43,7 @@ export class NodeHttpServer implements HttpServer {
   async serve(address: Address, options: ServeOptions): Promise<Listener> {
     const { handler, http2, tls, evicts } = options
     const sockets = new Set<Socket>()
-    const http1 = new Http1Server(handler, { ...options.http1, ...this.#limits })
+    const http1 = new Http1Server(handler, { ...options.http1, ...evicts, ...this.#limits })
     const network = new NodeNetwork()
     let opening: Promise<GrpcServer> | undefined
     let grpc: GrpcServer | undefined

@@ -72,11 +72,22 @@ const ofOffset = {
   metadata: v.nullish(v.string(), ''),
 }
 const time = v.union([integer, v.pipe(v.string(), v.transform(Date.parse), v.number())])
-const partitionsBody = v.object({ partitions: v.array(v.object(ofPartition)) })
-const commitBody = v.object({ offsets: v.nullish(v.array(v.object(ofOffset))) })
+/** A list in which the last entry for a partition counts, so that repeating one costs nothing. */
+const byPartition = <Entry extends { topic: string; partition: number }>(
+  entry: v.GenericSchema<unknown, Entry>,
+) =>
+  v.pipe(
+    v.array(entry),
+    v.transform(entries => [...new Map(entries.map(given => [keyOf(given), given])).values()]),
+  )
+const partitionsBody = v.object({ partitions: byPartition(v.object(ofPartition)) })
+const commitBody = v.object({ offsets: v.nullish(byPartition(v.object(ofOffset))) })
 const seekBody = v.object({
-  offsets: v.nullish(v.array(v.object(ofOffset)), []),
-  timestamps: v.nullish(v.array(v.object({ ...ofPartition, timestamp: v.pipe(time, v.minValue(0)) })), []),
+  offsets: v.nullish(byPartition(v.object(ofOffset)), []),
+  timestamps: v.nullish(
+    byPartition(v.object({ ...ofPartition, timestamp: v.pipe(time, v.minValue(0)) })),
+    [],
+  ),
 })
 const subscriptionBody = v.object({ topics: v.nullish(v.array(name)), topic_pattern: v.nullish(v.string()) })
 const pollQuery = v.object({ timeout: v.optional(integer, 0), max_bytes: v.optional(integer, 0) })

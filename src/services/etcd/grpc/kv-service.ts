@@ -1,5 +1,6 @@
 /** etcd's service `KV`: reads, writes, transactions and compaction. */
 import type { RpcCaller, RpcHeaders } from '../../../base/rpc.ts'
+import { Semaphore } from '../../../base/semaphore.ts'
 import type { KvAuthorizer } from '../../../kv/access/kv-authorizer.ts'
 import {
   DeleteRangeRequest,
@@ -25,8 +26,14 @@ const RangeStreamResponse = { rangeResponse: message(1, RangeResponse) }
 export const CompactionRequest = { revision: int64(1), physical: bool(2) }
 export const CompactionResponse = { header: message(1, ResponseHeader) }
 
+/**
+ * Each large `RangeStream` keeps the part that it has last read, for as long as its client does not take it.
+ */
+const LARGE_STREAMS_MAX = 64
+
 export function kvMethods(node: StoreNode, authorizer: KvAuthorizer): EtcdMethods {
   const { store } = node
+  const largeStreams = new Semaphore(LARGE_STREAMS_MAX)
   const header = (revision: number) => headerOf(node, revision)
   const writeOf = async (headers: RpcHeaders, caller: RpcCaller | undefined): Promise<Call> => ({
     session: await sessionOf(headers, authorizer),
@@ -42,7 +49,8 @@ export function kvMethods(node: StoreNode, authorizer: KvAuthorizer): EtcdMethod
       checkStreamedRange(request)
       const reading = readingOf(stream.headers, request.serializable)
       const response = await store.serveRange(request, reading, { headerOf: header })
-      if (response instanceof StreamedMessage) await sendInParts(response, stream.send)
+      if (response instanceof StreamedMessage)
+        await largeStreams.run(() => sendInParts(response, stream.send))
       else await stream.send({ rangeResponse: response })
     }),
     Put: unary(PutRequest, PutResponse, async (request, headers, caller) =>

@@ -9,8 +9,8 @@
 import type { Clock } from '../../../base/clock.ts'
 import { crc32c } from '../../../base/crc32c.ts'
 import { ipPrefixOf } from '../../../base/ip-address.ts'
-import { Semaphore } from '../../../base/semaphore.ts'
 import { fingerprint } from '../../../security/hashes.ts'
+import { type PortLoad, RequestWindow } from '../../exports/request-window.ts'
 import { ProtocolViolation, type TcpClient } from '../../tcp-client.ts'
 import { TRANSFER_BYTES_MAX } from '../state/model.ts'
 import {
@@ -70,6 +70,7 @@ export interface RpcServer {
   /** The procedures of each program, by their numbers. */
   readonly programs: ReadonlyMap<number, readonly Procedure[]>
   readonly bytes: { received: number; sent: number }
+  readonly load: PortLoad
   onOtherVersion(client: TcpClient, version: number): void
 }
 
@@ -78,18 +79,24 @@ type Reply = { body: ValueOf<typeof replyBody>; procedure?: Procedure; result?: 
 
 /** Rejects when the connection has closed, or with the first failure of a call. */
 export async function serveRpc(client: TcpClient, server: RpcServer): Promise<void> {
-  const slots = new Semaphore(CALLS_MAX)
+  const window = new RequestWindow(server.load, CALLS_MAX)
   const mark = Buffer.alloc(4)
   const address = ipPrefixOf(client.host) ?? ''
   const silence = server.clock.after(FIRST_CALL_MS, () => client.close(), 'nfs-first-call')
   const failure = Promise.withResolvers<never>()
+  const end = () => window.end()
+  const fail = (error: unknown) => {
+    failure.reject(error)
+    end()
+  }
   const readCalls = async () => {
     for (;;) {
-      await slots.acquire()
+      await window.whenOpen()
       const record = await readRecord(client, mark).finally(() => silence.cancel())
       server.bytes.received += record.buffer.length
       await client.turn()
-      answer(record, client, address, server).then(() => slots.release(), failure.reject)
+      window.begin()
+      answer(record, client, address, server).then(end, fail)
     }
   }
   await Promise.race([readCalls(), failure.promise])

@@ -71,6 +71,7 @@ export function openNfs({ clock, logger, metrics }: Host, logs: BlobLogs<FileSys
       `asks for version ${version}: see \`loggerhead files mount-command\``,
     )
   const bytes = { received: 0, sent: 0 }
+  const load = { requests: 0 }
   let connections = 0
   metrics.counter(
     'loggerhead_files_requests_total',
@@ -86,6 +87,6 @@ export function openNfs({ clock, logger, metrics }: Host, logs: BlobLogs<FileSys
   metrics.gauge('loggerhead_files_connections', 'Open connections of NFS clients.', () => connections)
   return client => {
     connections++
-    return serveRpc(client, { clock, programs, bytes, onOtherVersion }).finally(() => connections--)
+    return serveRpc(client, { clock, programs, bytes, load, onOtherVersion }).finally(() => connections--)
   }
 }

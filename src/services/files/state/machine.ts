@@ -36,6 +36,7 @@ export const fileSystemMachine = {
   isData: key => hasLetter(key, 'd'),
   commands: { initialize, configure, ...repeatable },
   idempotent: new Set(Object.keys(repeatable)),
+  listings: new Set(['list']),
   queries: {
     getAttributes: query(stat),
     lookup: query(lookup),

@@ -43,6 +43,7 @@ export const bucketMachine = {
     forgetEvents,
   }),
   idempotent: new Set(['initialize', 'writeChunk', 'discardBlob', 'forgetEvents', 'clear']),
+  listings: new Set(['findParts', 'listObjects', 'listVersions', 'listUploads', 'listParts']),
   queries: {
     ...whileOpen({
       configuration,

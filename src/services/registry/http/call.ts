@@ -71,6 +71,7 @@ export class Call {
   readonly #request: Omit<HttpRequest, 'clientHost'>
   readonly #parts: Parts
   readonly #right: Route['right']
+  readonly #flags: Record<string, boolean> = {}
   #leave: (() => void) | undefined
 
   constructor(
@@ -124,7 +125,9 @@ export class Call {
   }
 
   flag(name: string): boolean {
-    return this.query.get(name)?.toLowerCase() === 'true'
+    // Routes ask for each entry of a list, and `get` searches a query that may have thousands of names.
+    this.#flags[name] ??= this.query.get(name)?.toLowerCase() === 'true'
+    return this.#flags[name]
   }
 
   /**

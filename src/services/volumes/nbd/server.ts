@@ -22,12 +22,13 @@ export function serveNbd(
 ): Pick<Service, 'tcp' | 'close'> {
   const resolver = new ExportResolver(volumes)
   const metrics = new NbdMetrics(host.metrics)
+  const load = { requests: 0 }
   const stopping = new AbortController()
   const serve = async (client: TcpClient) => {
     const session = new Session(host, client, stopping.signal)
     const agreement = await new Handshake(session, resolver).run()
     if (!agreement) return
-    const transmission = new Transmission(session, agreement, metrics)
+    const transmission = new Transmission(session, agreement, metrics, load)
     await transmission.run()
     const timer = host.clock.after(DRAIN_MS, () => client.close(), 'nbd-drain')
     await resolver.leave(

@@ -5,9 +5,9 @@
  * - A write is answered when it is committed. So FLUSH and FUA have nothing left to do.
  * - A request takes all its memory at once, and frees it without waiting for a later request.
  */
-import { Semaphore } from '../../../base/semaphore.ts'
 import { Refusal } from '../../../blob-log/blob-log.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
+import { type PortLoad, RequestWindow } from '../../exports/request-window.ts'
 import { ProtocolViolation } from '../../tcp-client.ts'
 import { refuse } from '../state/header.ts'
 import { VolumeDisk } from './disk.ts'
@@ -54,9 +54,10 @@ export class Transmission {
   readonly #agreement: Agreement
   readonly #metrics: NbdMetrics
   readonly #disk: VolumeDisk
-  readonly #running = new Semaphore(REQUESTS_MAX)
+  readonly #window: RequestWindow
 
-  constructor(session: Session, agreement: Agreement, metrics: NbdMetrics) {
+  constructor(session: Session, agreement: Agreement, metrics: NbdMetrics, load: PortLoad) {
+    this.#window = new RequestWindow(load, REQUESTS_MAX)
     this.#session = session
     this.#agreement = agreement
     this.#metrics = metrics
@@ -73,7 +74,7 @@ export class Transmission {
       const hasPayload = (command === READ || command === WRITE) && length > 0
       if (hasPayload && length > PAYLOAD_BYTES_MAX)
         throw new ProtocolViolation(`a request has ${length} bytes, and the limit is ${PAYLOAD_BYTES_MAX}`)
-      await this.#running.acquire()
+      await this.#window.whenOpen()
       const memory = hasPayload ? await client.allocate(length) : NO_PAYLOAD
       try {
         if (hasPayload && command === WRITE) await client.read(memory.buffer)
@@ -82,10 +83,11 @@ export class Transmission {
         throw error
       }
       await client.turn()
+      this.#window.begin()
       this.#serve(request, memory.buffer)
         .finally(() => {
           memory.release()
-          this.#running.release()
+          this.#window.end()
         })
         .catch(error => client.fail(error))
     }
@@ -93,7 +95,7 @@ export class Transmission {
 
   /** Resolves when all requests have ended. */
   async drain(): Promise<void> {
-    await this.#running.acquire(REQUESTS_MAX)
+    await this.#window.whenEmpty()
   }
 
   async #serve(request: Request, payload: Buffer): Promise<void> {

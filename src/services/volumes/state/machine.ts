@@ -36,6 +36,7 @@ export const volumeMachine = {
   },
   // A write is not: its first copy could still arrive after newer data.
   idempotent: new Set(['describe', 'open', 'probe', 'attach', 'renew', 'detach', 'sweep']),
+  listings: new Set(['extents']),
   queries: { inspect, read, extents },
 } satisfies BlobMachine
 
