@@ -32,9 +32,15 @@ export type RpcHeaders = (name: string) => string | undefined
  */
 export const STREAMING_BYTES = 1 << 20
 
+/** The size of the largest message that a client of gRPC can take. */
+export const SENT_BYTES_MAX = 2 ** 31 - 1
+
 /** A response that is made part by part, while the client reads it. */
 export interface StreamedBytes {
-  /** Resolves with the length. Called once, before `parts`. A response up to `keptBytesMax` may be kept. */
+  /**
+   * Resolves with the length. Called once, before `parts`. A response up to `keptBytesMax` may be kept. It
+   * may stop counting above `SENT_BYTES_MAX`.
+   */
   measure(keptBytesMax: number): Promise<number>
   /** Yields the bytes. A part may be empty. Only a single large value makes it larger than a megabyte. */
   parts(): AsyncIterable<Buffer>

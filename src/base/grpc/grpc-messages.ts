@@ -1,5 +1,6 @@
 /** Cuts the bytes of a request into the messages of gRPC, and frames those of a response. */
 import { lastingCopyOf } from '../buffer-pool.ts'
+import { SENT_BYTES_MAX } from '../rpc.ts'
 
 /** The status codes of gRPC that the server itself uses. */
 export const Status = {
@@ -24,7 +25,6 @@ export class GrpcError extends Error {
 
 /** A message begins with a byte that says whether it is compressed, and with its length. */
 export const PREFIX_BYTES = 5
-const SENT_BYTES_MAX = 2 ** 31 - 1
 
 const NOTHING = Buffer.alloc(0)
 

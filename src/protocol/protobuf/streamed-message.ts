@@ -15,6 +15,7 @@
  * - A field that is not repeated is in one part. The parts with a repeated field follow each other.
  */
 import type { StreamedBytes } from '../../base/rpc.ts'
+import { SENT_BYTES_MAX } from '../../base/rpc.ts'
 import { fieldNameOf, messageToJson } from './json-message.ts'
 import {
   bytesHeadOf,
@@ -91,6 +92,8 @@ export function encodeStreamed<F extends ProtobufFields>(
     let length = 0
     for await (const part of one.parts()) {
       if (isReleased) throw new Error('nobody waits for the message any longer')
+      // A transaction can ask for the whole store thousands of times.
+      if (length > SENT_BYTES_MAX) break
       if (isNested(part)) {
         kept = undefined
         const field = fields[part[0]]!

@@ -9,6 +9,7 @@ export const PROXY_TYPE = 'application/vnd.kafka.json.v2+json'
 
 /** Valid values for the fields in which `LARGE` would not be one. */
 export const PLAUSIBLE: Readonly<Record<string, string>> = {
+  path: 'missing',
   id: '1',
   version: '1',
   partition: '0',
@@ -102,7 +103,9 @@ export async function fillRegistry(target: Target): Promise<void> {
 export async function fillBucket(target: Target): Promise<string> {
   await ask(target, 's3', `PUT /${LARGE}`)
   await ask(target, 's3', `PUT /${LARGE}/${LARGE}`, 'v'.repeat(16 << 20))
-  await times(1_000, index => ask(target, 's3', `PUT /${LARGE}/${LARGE}${index}${'%22'.repeat(1_000)}`, 'v'))
+  await times(1_000, index =>
+    ask(target, 's3', `PUT /${LARGE}/${LARGE}${index}${(index < 900 ? 'k' : '%22').repeat(1_000)}`, 'v'),
+  )
   return /<UploadId>(.+?)</.exec(await ask(target, 's3', `POST /${LARGE}/${LARGE}?uploads`))![1]!
 }
 

@@ -20,17 +20,8 @@ export interface XmlFields {
 type XmlValue = string | number | boolean | Date | XmlFields | undefined
 
 const NAMESPACE = 'http://s3.amazonaws.com/doc/2006-03-01/'
-const ESCAPED = /[&<>"]|[^ -\ufffd]/
-/**
- * What replaces each of these characters, by its code. XML 1.0 forbids most control characters even so, but
- * Amazon sends them too.
- */
-const REFERENCES: (string | undefined)[] = Array.from(
-  { length: 0x20 },
-  (_, code) => `&#x${code.toString(16)};`,
-)
-for (const [character, name] of Object.entries({ '"': 'quot', '&': 'amp', '<': 'lt', '>': 'gt' }))
-  REFERENCES[character.charCodeAt(0)] = `&${name};`
+const ENTITIES: Record<string, string> = { '&': '&amp;', '<': '&lt;', '>': '&gt;', '"': '&quot;' }
+const ESCAPED = /[&<>"]|[^ -\ufffd]/g
 
 /**
  * @example
@@ -51,7 +42,7 @@ function elementOf(name: string, value: XmlValue | readonly XmlValue[]): string 
   if (value === undefined) return ''
   if (Array.isArray(value)) return value.map(one => elementOf(name, one)).join('')
   let content = ''
-  if (typeof value === 'string') content = ESCAPED.test(value) ? escapeText(value) : value
+  if (typeof value === 'string') content = value.replace(ESCAPED, referenceTo)
   else if (typeof value !== 'object') content = `${value}`
   else if ('toISOString' in value) content = (value as Date).toISOString()
   else for (const child in value) content += elementOf(child, (value as XmlFields)[child])
@@ -59,19 +50,9 @@ function elementOf(name: string, value: XmlValue | readonly XmlValue[]): string 
   return name === '' ? content : `<${name}>${content}</${space < 0 ? name : name.slice(0, space)}>`
 }
 
-/** A listing may have a million such characters, for which `replace` with a function is too slow. */
-function escapeText(text: string): string {
-  const parts: string[] = []
-  let from = 0
-  for (let at = 0; at < text.length; at++) {
-    const code = text.charCodeAt(at)
-    const reference = code > 0xfffd ? `&#x${code.toString(16)};` : REFERENCES[code]
-    if (reference === undefined) continue
-    if (from < at) parts.push(text.slice(from, at))
-    parts.push(reference)
-    from = at + 1
-  }
-  return parts.join('') + text.slice(from)
+/** XML 1.0 forbids most control characters even so. Amazon sends them too, unless names are encoded. */
+function referenceTo(character: string): string {
+  return ENTITIES[character] ?? `&#x${character.charCodeAt(0).toString(16)};`
 }
 
 /** An element that a client has sent. Its methods throw MalformedXML. */

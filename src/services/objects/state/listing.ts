@@ -33,6 +33,11 @@ type Listed<Value> = Omit<Value, 'headers'> & { readonly key: string }
 export type ListedVersion = Listed<Version> & { readonly isLatest: boolean }
 
 const READ_MAX = 256
+/**
+ * Escaping is by far the slowest part of a page. S3 lets a page end early, and only contrived names cause it.
+ */
+const ESCAPES_MAX = 50_000
+const ESCAPED_IN_XML = /(?:[&<>"]|[^ -\ufffd])+/g
 
 /** Reads the names under one letter. */
 class Cursor {
@@ -172,6 +177,7 @@ async function pageOf<Item>(
 ): Promise<Page<Item>> {
   const items: Item[] = []
   const prefixes: string[] = []
+  let escapes = 0
   for (let last: string | undefined; ; ) {
     let next: { cursor: Cursor; name: string } | undefined
     for (const cursor of cursors) {
@@ -181,9 +187,11 @@ async function pageOf<Item>(
       if (name !== undefined && (!next || Buffer.from(name).compare(Buffer.from(next.name)) < 0))
         next = { cursor, name }
     }
-    if (!next || items.length + prefixes.length >= listing.max) return { items, prefixes, last: next && last }
+    if (!next || items.length + prefixes.length >= listing.max || escapes >= ESCAPES_MAX)
+      return { items, prefixes, last: next && last }
     const common = commonPrefixOf(next.name, listing)
     last = common ?? next.name
+    escapes += last.length - last.replace(ESCAPED_IN_XML, '').length
     if (common === undefined) {
       items.push(itemOf(next.name, next.cursor.entry!))
       next.cursor.advance()
