@@ -159,7 +159,15 @@ export class HttpCall implements StreamEvents, BodySource {
     const { signal } = this.#stream
     const headerNames = () => this.#headers.keys().filter(name => !name.startsWith(':'))
     const clientHost = this.#client.remote.host
-    return handler({ method, url, clientHost, header, headerNames, body: bodyOf(this, this.#budget), signal })
+    return handler({
+      method,
+      url,
+      clientHost,
+      header,
+      headerNames,
+      body: bodyOf(this, this.#budget, signal),
+      signal,
+    })
   }
 
   async #send(response: HttpResponse): Promise<void> {

@@ -57,7 +57,7 @@ export interface BodySource {
 }
 
 /** Returns the body that a handler gets. */
-export function bodyOf(source: BodySource, budget: TurnBudget): HttpBody {
+export function bodyOf(source: BodySource, budget: TurnBudget, gone: AbortSignal): HttpBody {
   let isUsed = false
   const begin = () => {
     // The rest of a body must not look like the whole.
@@ -70,8 +70,10 @@ export function bodyOf(source: BodySource, budget: TurnBudget): HttpBody {
       if ((source.contentLength ?? 0) > bytesMax) throw new HttpError(refusalOf(413))
       begin()
       const body = await source.readWhole(bytesMax)
+      if (body.length <= SMALL_MESSAGE_BYTES) return body
       // The handler parses it next, and hundreds of bodies may have ended in this turn.
-      if (body.length > SMALL_MESSAGE_BYTES) await budget.yield()
+      await budget.yield()
+      if (gone.aborted) throw new HttpError(refusalOf(400))
       return body
     },
     [Symbol.asyncIterator]() {

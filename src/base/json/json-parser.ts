@@ -116,10 +116,10 @@ export class JsonParser {
     if (!this.#skip('}')) this.#fail('after object key:value pair')
   }
 
-  /** Yields the values in the next array, like `members`. */
-  *elements(): Generator<Json, void> {
+  /** Yields what `read` makes of each value in the next array. A caller that pauses then keeps no tree. */
+  *elements<Element>(read: () => Element): Generator<Element, void> {
     if (!this.#open('[', ']', 'an array')) return
-    do yield this.value()
+    do yield read()
     while (this.#skip(','))
     if (!this.#skip(']')) this.#fail('after array element')
   }

@@ -11,7 +11,14 @@ import {
   type ProtobufFields,
   repeated,
 } from './protobuf-message.ts'
-import { collect, encodeStreamed, PART_BYTES, StreamedMessage, streamJson } from './streamed-message.ts'
+import {
+  collect,
+  encodeStreamed,
+  PART_BYTES,
+  StreamedMessage,
+  sharePart,
+  streamJson,
+} from './streamed-message.ts'
 
 const Page = { lines: repeated(bytes(1)), lineCount: int64(2) }
 const Book = {
@@ -86,4 +93,14 @@ test('measuring ends when the message is released', async () => {
   const measuring = encoding.measure(0)
   encoding.release()
   await expect(measuring).rejects.toThrow('nobody waits')
+})
+
+test('measuring stops at the size that no client could take', async () => {
+  const part = sharePart({ lines: [Buffer.alloc(1 << 20)] })
+  let parts = 0
+  const page = new StreamedMessage<typeof Page>(async function* () {
+    for (; parts < 20_000; parts++) yield part
+  })
+  expect(await encodeStreamed(Page, page).measure(0)).toBeGreaterThan(2 ** 31)
+  expect(parts).toBe(2_048)
 })

@@ -1,4 +1,6 @@
 /** Connects the parts of the object store. */
+
+import { Semaphore } from '../../base/semaphore.ts'
 import { keepRunning, sweeping } from '../../blob-log/upkeep.ts'
 import type { Service, ServiceHost } from '../service.ts'
 import { accessFor, controlOf } from './access.ts'
@@ -15,7 +17,13 @@ export const blobMachine = bucketMachine
 
 export async function open(host: ServiceHost<typeof settings>): Promise<Service<BucketMachine>> {
   const buckets = await host.blobLogs<BucketMachine>()
-  const context = { host, buckets, blobWriter: new BlobWriter(host.random), downloads: new Set<object>() }
+  const context = {
+    host,
+    buckets,
+    blobWriter: new BlobWriter(host.random),
+    downloads: new Set<object>(),
+    xmlParser: new Semaphore(1),
+  }
   const server = new S3Server(context)
   void warnOfOwnEndpoint(host)
   const jobs = [sweeping, discarding, expiring(host.turnBudget), finishingDeletion]

@@ -59,6 +59,10 @@ export function* httpRequestsOf(route: HttpRoute, { ports, login }: Target): Gen
       'degenerate bodies',
       bodies.map(bytes => () => ({ body: bytes })),
     )
+    const padded = (count: number) => () => ({
+      body: Buffer.from(String(valid().body).replace(/^\{(?=")/, `{"unknown":[${'{},'.repeat(count)}{}],`)),
+    })
+    yield requestOf('an unknown field', [5_000, 40_000, 80_000].map(padded))
     const declaring = (bytes: number) => () => ({
       headers: { ...valid().headers, 'content-length': `${bytes}` },
     })

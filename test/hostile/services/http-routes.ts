@@ -7,12 +7,18 @@
 import type { JsonSchema } from '@valibot/to-json-schema'
 import { toJsonSchema } from '@valibot/to-json-schema'
 import type { GenericSchema } from 'valibot'
+import { silentLogger } from '../../../src/base/logger.ts'
+import { MemoryDisk } from '../../../src/base/memory/memory-disk.ts'
+import { nodeWorld } from '../../../src/base/node/node-world.ts'
+import { configOf } from '../../../src/embedded/broker-options.ts'
+import { startServedBroker } from '../../../src/server/served-broker.ts'
+import type { ApiRoute } from '../../../src/services/api/route.ts'
 import { PROXY_ROUTES } from '../../../src/services/bus/proxy/proxy.ts'
-import { fileSystemKind } from '../../../src/services/files/kind.ts'
+import type { Services } from '../../../src/services/catalogue.ts'
+import { SERVICES } from '../../../src/services/index.ts'
 import { OPERATIONS } from '../../../src/services/objects/s3/operations/index.ts'
 import { type XmlFields, xmlResponse } from '../../../src/services/objects/s3/xml.ts'
 import { REGISTRY_ROUTES } from '../../../src/services/registry/http/api.ts'
-import { volumeKind } from '../../../src/services/volumes/kind.ts'
 import { type HttpRoute, optionalNames } from './http-requests.ts'
 import { objectShape, shapeOfExample, shapeOfJsonSchema } from './shapes.ts'
 import { ask, LARGE, PLAUSIBLE, PROXY_TYPE, type Target } from './state.ts'
@@ -77,7 +83,7 @@ export async function httpRoutesOf(target: Target, uploadId: string): Promise<Ht
   const headers = optionalNames(COMMON_HEADERS)
   return [
     ...['http', 'kv', 'schemas', 'events', 's3'].map(port => ({ port, line: 'GET /:path', headers })),
-    ...['/', '/metrics', '/health/ready', '/certificates'].map(path => ({
+    ...['/', '/metrics', '/health/ready'].map(path => ({
       port: 'http',
       line: `GET ${path}`,
       headers,
@@ -95,7 +101,7 @@ export async function httpRoutesOf(target: Target, uploadId: string): Promise<Ht
     ...s3Routes(uploadId),
     ...(await Array.fromAsync(routesOfOpenApi(target, 'events', '/events/v1'))),
     ...(await Array.fromAsync(routesOfOpenApi(target, 'http', '/api/v1'))),
-    ...exportRoutes(),
+    ...(await undocumentedRoutes()),
   ]
 }
 
@@ -129,16 +135,32 @@ async function* routesOfOpenApi(target: Target, port: string, prefix: string): A
   }
 }
 
-function* exportRoutes(): Generator<HttpRoute> {
+/** Returns the routes of the JSON APIs that publish no OpenAPI document, from a broker in this process. */
+async function undocumentedRoutes(): Promise<HttpRoute[]> {
   const shapeOf = (schema: GenericSchema) =>
     shapeOfJsonSchema(toJsonSchema(schema, { errorMode: 'ignore' }), '', {})
-  for (const { service, creation, changes } of [volumeKind, fileSystemKind]) {
-    yield { port: 'http', line: `GET /${service}`, query: optionalNames(['after']) }
-    for (const method of ['GET', 'DELETE']) yield { port: 'http', line: `${method} /${service}/:name` }
-    yield { port: 'http', line: `PUT /${service}/:name`, body: shapeOf(creation) }
-    for (const [change, { input }] of Object.entries(changes))
-      yield { port: 'http', line: `POST /${service}/:name/${change}`, body: shapeOf(input) }
+  const closed = { 'loggerhead.kv.listeners': '', 'loggerhead.schemas.listeners': '' }
+  const config = configOf({ dataDir: '/data', config: { listeners: 'PLAINTEXT://127.0.0.1:0', ...closed } })
+  const served = await startServedBroker({
+    ...nodeWorld(),
+    disk: new MemoryDisk(),
+    config,
+    logger: silentLogger,
+  })
+  const found: HttpRoute[] = []
+  for (const { name, httpPaths, port } of SERVICES as Services) {
+    const routes = Object.entries<Partial<ApiRoute>>((await served.service(name)).routes ?? {})
+    if (routes.some(([line]) => line.endsWith('/openapi.json'))) continue
+    for (const [line, { input, body }] of routes) {
+      if (!input) continue
+      const query = optionalNames(
+        Object.keys(shapeOf(input).fields!).filter(field => !line.includes(`:${field}`)),
+      )
+      found.push({ port: httpPaths ? 'http' : port!.name, line, query, body: body && shapeOf(body) })
+    }
   }
+  await served.close()
+  return found
 }
 
 function s3Routes(uploadId: string): HttpRoute[] {

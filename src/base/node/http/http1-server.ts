@@ -213,7 +213,7 @@ export class Http1Server {
           return name === CLIENT_HOST ? clientHost : request.headers[name]?.toString()
         },
         headerNames: () => Object.keys(request.headers),
-        body: bodyOf(body, this.#budget),
+        body: bodyOf(body, this.#budget, gone.signal),
         signal: gone.signal,
         free: freeOwn,
         disconnect: () => void response.destroy(),

@@ -46,7 +46,8 @@ interface Forwarded {
   readonly operation: string
   readonly key: string
   readonly principal: Principal
-  readonly body: unknown
+  /** Valid JSON. Parsed, it could take twenty times the memory while the request waits. */
+  readonly body: string | undefined
   readonly query: Readonly<Record<string, string>>
   readonly accepted: Format
 }
@@ -138,7 +139,7 @@ const OPERATIONS: Readonly<Record<string, Operate>> = {
   },
   /** The client names the last record that it has dealt with, and Kafka stores the next one. */
   async 'POST /offsets'(consumer, { body }) {
-    const { offsets } = checkBody(body ?? {}, commitBody)
+    const { offsets } = checkBody(body ?? '{}', commitBody)
     await consumer.commit(offsets?.map(one => ({ ...one, offset: one.offset + 1 })))
     return { json: [] }
   },
@@ -181,7 +182,7 @@ export const CONSUMER_ROUTES: Routes<ProxyRoute> = {
 async function create(call: Call): Promise<HttpResponse> {
   const { bus, principal, request } = call
   const { group } = checkInput(call.parameters, v.object({ group: name }))
-  const body = checkBody((await readBody(call)) ?? {}, creationBody)
+  const body = checkBody((await readBody(call)) ?? '{}', creationBody)
   const choose = <Value>(field: keyof typeof body, values: Readonly<Record<string, Value>>): Value => {
     const text = String(body[field])
     if (Object.hasOwn(values, text)) return values[text]!
@@ -289,23 +290,26 @@ function compile(pattern: string): LinearPattern {
   }
 }
 
-async function readBody({ request }: Call): Promise<unknown> {
+async function readBody({ request }: Call): Promise<string | undefined> {
   const bytes = await request.body.read(BODY_BYTES_MAX)
   if (bytes.length === 0) return undefined
   if (!formatOf(request.header('content-type')))
     throw proxyError('UNSUPPORTED_MEDIA_TYPE', 'send the header Content-Type: application/vnd.kafka.v2+json')
   try {
     const body = JSON.parse(String(bytes))
-    // Another broker gets the body as JSON again, and that fails if it is nested too deeply.
-    JSON.stringify(body)
-    return body
+    // This also refuses a body that is nested too deeply.
+    return body === null ? undefined : JSON.stringify(body)
   } catch {
     throw proxyError('INVALID_REQUEST', 'the body is not JSON')
   }
 }
 
-function checkBody<Schema extends v.ObjectSchema<v.ObjectEntries, undefined>>(body: unknown, schema: Schema) {
-  if (body === undefined || body === null) throw proxyError('INVALID_FIELD', 'the request needs a body')
+function checkBody<Schema extends v.ObjectSchema<v.ObjectEntries, undefined>>(
+  json: string | undefined,
+  schema: Schema,
+) {
+  if (json === undefined) throw proxyError('INVALID_FIELD', 'the request needs a body')
+  const body = JSON.parse(json)
   if (Array.isArray(body)) throw proxyError('INVALID_REQUEST', 'the body must be an object')
   const checked = checkInput(body, schema)
   const unknown = Object.keys(body).find(field => !Object.hasOwn(schema.entries, field))

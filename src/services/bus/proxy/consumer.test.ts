@@ -222,3 +222,13 @@ test('a client of v1 polls a topic without subscribing', () =>
     expect((await scene.fetch(`GET ${ONE}/topics/orders`, '', v1)).json).toMatchObject([{ value: 'MQ==' }])
     expect((await scene.fetch(`GET ${ONE}/topics/other`, '', v1)).json.error_code).toBe(40901)
   }))
+
+test('a partition that a request repeats counts once, with its last entry', () =>
+  BusScene.play(async scene => {
+    await fill(scene, '1', '2')
+    await create(scene, 'one')
+    const partition = { topic: 'orders', partition: 0 }
+    await call(scene, `POST ${ONE}/offsets`, { offsets: [0, 1].map(offset => ({ ...partition, offset })) })
+    const { json } = await call(scene, `GET ${ONE}/offsets`, { partitions: Array(1_000).fill(partition) })
+    expect(json.offsets).toMatchObject([{ offset: 2 }])
+  }))

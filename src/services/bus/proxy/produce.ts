@@ -6,6 +6,7 @@
  */
 import type { HttpResponse } from '../../../base/http/http.ts'
 import type { Json, JsonParser } from '../../../base/json/json-parser.ts'
+import { isJsonArray, isJsonObject } from '../../../base/json/json-parser.ts'
 import type { OutgoingRecord } from '../../../client/producer.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import type { RecordPart } from '../../../schemas/wire-format.ts'
@@ -25,7 +26,23 @@ const NO_HEADERS: OutgoingRecord['headers'] = []
 
 type Draft = { -readonly [Field in keyof OutgoingRecord]: OutgoingRecord[Field] }
 
+/** A record of three bytes takes a hundred when it is parsed, so the limit on bodies does not bound these. */
+class ParsedRecords {
+  static readonly MAX = 50 * RECORDS_MAX
+  count = 0
+}
+
 export async function produce(call: Call): Promise<HttpResponse> {
+  const parsed = call.bus.part(ParsedRecords)
+  const records: Draft[] = []
+  try {
+    return await readAndStore(call, records)
+  } finally {
+    parsed.count -= records.length
+  }
+}
+
+async function readAndStore(call: Call, records: Draft[]): Promise<HttpResponse> {
   const { bus, request, parameters } = call
   const type = request.header('content-type')
   const format = formatOf(type)
@@ -35,11 +52,7 @@ export async function produce(call: Call): Promise<HttpResponse> {
   }
   if (!/^\d{1,9}$/.test(parameters.partition ?? '0'))
     throw refusal(404, 'NOT_FOUND', 'a partition is a number')
-  const { records, fields } = await readRecords(
-    call,
-    parserOf(await request.body.read(JSON_BYTES_MAX)),
-    format,
-  )
+  const fields = await readRecords(call, parserOf(await request.body.read(JSON_BYTES_MAX)), format, records)
   const hasSchemas = format !== 'binary' && format !== 'json'
   const keyId = hasSchemas ? await encodePart(call, format, 'key', fields, records) : null
   const valueId = hasSchemas ? await encodePart(call, format, 'value', fields, records) : null
@@ -68,34 +81,50 @@ export async function store({ bus, principal, parameters }: Call, records: reado
   return results
 }
 
-/** In a format with schemas, the keys and values of the records are still JSON. */
-async function readRecords({ bus: { host }, parameters }: Call, parser: JsonParser, format: Format) {
-  const records: Draft[] = []
+/**
+ * Fills `records`, and returns the other fields. In a format with schemas, the keys and values of the records
+ * are still JSON.
+ */
+async function readRecords({ bus, parameters }: Call, parser: JsonParser, format: Format, records: Draft[]) {
+  const { host } = bus
+  const parsed = bus.part(ParsedRecords)
   const fields = new Map<string, Json>()
   const timestamp = host.clock.wall()
   const ofPath = parameters.partition === undefined ? undefined : Number(parameters.partition)
   const plain = format === 'binary' ? format : 'json'
+  const draftOf = (): Draft => {
+    const field = `records.${records.length}`
+    const given = objectOf(parser.value(), field, RECORD_FIELDS, 'INVALID_FIELD')
+    const key = bytesOf(given.get('key'), plain, `${field}.key`)
+    const value = bytesOf(given.get('value'), plain, `${field}.value`)
+    const partition = integerOf(given.get('partition'), `${field}.partition`) ?? ofPath
+    return { key, value, headers: NO_HEADERS, timestamp, partition }
+  }
   for (const name of parser.members()) {
     if (!FIELDS.includes(name) || fields.has(name))
       throw proxyError('INVALID_FIELD', `${name.slice(0, 100)}: there is no such field, or it comes twice`)
-    fields.set(name, name === 'records' ? null : parser.value())
+    fields.set(name, name === 'records' ? null : readScalar(parser))
     if (name !== 'records') continue
-    for (const json of parser.elements()) {
+    for (const record of parser.elements(draftOf)) {
       if (records.length === RECORDS_MAX)
         throw refusal(413, 'REQUEST_TOO_LARGE', `records: a request may have at most ${RECORDS_MAX}`)
-      const field = `records.${records.length}`
-      const given = objectOf(json, field, RECORD_FIELDS, 'INVALID_FIELD')
-      const key = bytesOf(given.get('key'), plain, `${field}.key`)
-      const value = bytesOf(given.get('value'), plain, `${field}.value`)
-      const partition = integerOf(given.get('partition'), `${field}.partition`) ?? ofPath
-      records.push({ key, value, headers: NO_HEADERS, timestamp, partition })
+      if (parsed.count >= ParsedRecords.MAX)
+        throw refusal(503, 'UNAVAILABLE', 'too many records wait for this broker: try again')
+      records.push(record)
+      parsed.count++
       const pausing = host.turnBudget.pause()
       if (pausing) await pausing
     }
   }
   parser.end()
   if (records.length === 0) throw proxyError('INVALID_FIELD', 'records: the request needs at least one')
-  return { records, fields }
+  return fields
+}
+
+/** An array or an object is wrong here whatever it contains, so its contents need no memory. */
+function readScalar(parser: JsonParser): Json {
+  const json = parser.value()
+  return isJsonArray(json) || isJsonObject(json) ? [] : json
 }
 
 /** Replaces the JSON in the keys or in the values by its encoding, and returns the id of the schema. */

@@ -32,6 +32,8 @@ type Stream = MessageStream<typeof WatchRequest, typeof WatchResponse>
 
 /** The id in answers that belong to no watch. */
 const NO_WATCH = -1n
+/** There are two filters. A stream keeps its last request, in which each byte of them takes eight. */
+const FILTERS_MAX = 100
 /** The smallest key. */
 const FIRST_KEY = Buffer.of(0)
 /** Time after which a request for progress is tried again, if a watch was behind. */
@@ -127,6 +129,7 @@ class WatchStream {
   }
 
   async #create(request: Create): Promise<void> {
+    if (request.filters.length > FILTERS_MAX) throw new KvError('REQUEST_TOO_LARGE')
     // A slice would keep the whole message in memory.
     const key = request.key.length > 0 ? ownCopyOf(request.key) : FIRST_KEY
     const create = { ...request, key, rangeEnd: ownCopyOf(request.rangeEnd) }

@@ -117,16 +117,29 @@ export async function answerGateway(
       return json(501, { code: Status.UNIMPLEMENTED, message })
     }
     if ('stream' in method) return await answerStream(method, text, request, hasManyAnswers)
-    const value = new JsonParser(text).next()
-    const message = messageFromJson(method.request, value === undefined ? new Map() : value)
-    const response = await ('wait' in method
-      ? method.wait(message, request.signal, request.header)
-      : method.unary(message, request.header, callerOf(request)))
+    const response = await callWith(text, method, request)
     return answerWith(method.response, response, request.signal)
   } catch (error) {
     const failure = failureOf(error)
     return json(httpStatusOf(failure.code), failure)
   }
+}
+
+/**
+ * Begins a call. A function that awaits or yields keeps its variables, and parsed JSON can take sixty times
+ * the memory of its text. So this one does neither, and nor does `nextMessage`.
+ */
+function callWith(text: string, method: Exclude<EtcdMethod, Streaming>, request: HttpRequest<Buffer>) {
+  const message =
+    nextMessage(new JsonParser(text), method.request) ?? messageFromJson(method.request, new Map())
+  return 'wait' in method
+    ? method.wait(message, request.signal, request.header)
+    : method.unary(message, request.header, callerOf(request))
+}
+
+function nextMessage(parser: JsonParser, fields: ProtobufFields) {
+  const value = parser.next()
+  return value === undefined ? undefined : messageFromJson(fields, value)
 }
 
 function answerWith(
@@ -184,7 +197,8 @@ async function answerStream(
 
 function* messagesOf({ request }: Streaming, text: string): Iterable<ReturnType<typeof messageFromJson>> {
   const parser = new JsonParser(text)
-  for (let one = parser.next(); one !== undefined; one = parser.next()) yield messageFromJson(request, one)
+  for (let message = nextMessage(parser, request); message; message = nextMessage(parser, request))
+    yield message
 }
 
 async function* allOf<T>(messages: Iterable<T>): AsyncIterable<T> {

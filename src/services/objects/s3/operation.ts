@@ -1,5 +1,6 @@
 /** Describes an operation of the S3 API, and what its handler gets. `operations` is the table of all. */
 import type { HttpResponse } from '../../../base/http/http.ts'
+import type { Semaphore } from '../../../base/semaphore.ts'
 import type { Principal } from '../../../security/authorizer.ts'
 import type { ServiceHost } from '../../service.ts'
 import type { settings } from '../settings.ts'
@@ -16,6 +17,8 @@ export interface S3Context {
   readonly blobWriter: BlobWriter
   /** The views of the downloads that are being sent. */
   readonly downloads: Set<object>
+  /** Held while a large document is parsed. */
+  readonly xmlParser: Semaphore
 }
 
 /** An operation of Kafka's access rules, on the topic of a bucket. */

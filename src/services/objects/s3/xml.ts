@@ -114,7 +114,20 @@ export function malformed(message?: string) {
  * const keys = (await readXml(call, 'Delete', 2 << 20)).all('Object').map(one => one.require('Key').text)
  */
 export async function readXml(call: S3Call, root: string, bytesMax = 64 << 10): Promise<XmlNode> {
-  return parseDocument(await call.readBody(bytesMax), root, call.host.turnBudget)
+  return parseInTurn(call, await call.readBody(bytesMax), root)
+}
+
+/**
+ * A tree can take thirty times the memory of its text, so documents of several pieces wait for each other.
+ */
+export function parseInTurn(
+  { host, xmlParser, signal }: S3Call,
+  body: Buffer,
+  root: string,
+): Promise<XmlNode> {
+  const parse = () => parseDocument(body, root, host.turnBudget)
+  if (body.length <= PIECE_LENGTH) return parse()
+  return xmlParser.run(() => (signal.aborted ? Promise.reject(s3Error('IncompleteBody')) : parse()))
 }
 
 const DEPTH_MAX = 16

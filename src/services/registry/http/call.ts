@@ -162,8 +162,12 @@ export class Call {
     return undefined
   }
 
-  /** Returns the fields of the body. */
-  async fields(bytesMax = SMALL_BYTES): Promise<Fields> {
+  /** Returns the fields of the body, without `references`, whose values have no limit. */
+  async fields(): Promise<Fields> {
+    return { ...(await this.#readBody(SMALL_BYTES)), references: null }
+  }
+
+  async #readBody(bytesMax: number): Promise<Fields> {
     requireBodyType(this.#request.header('content-type'))
     const body = await this.#request.body.read(bytesMax)
     if (!isUtf8(body)) throw new RegistryError(Code.BAD_REQUEST, 'the body must be UTF-8')
@@ -188,10 +192,10 @@ export class Call {
     return fields
   }
 
-  /** Returns the schema in the body, and all its fields. */
+  /** Returns the schema in the body, and its `fields`. */
   async proposal(): Promise<Omit<Proposal, 'subject'> & { fields: Fields }> {
     const { limits } = this.#parts.store.view
-    const fields = await this.fields(SMALL_BYTES + ESCAPE_FACTOR * limits.schemaBytesMax)
+    const fields = await this.#readBody(SMALL_BYTES + ESCAPE_FACTOR * limits.schemaBytesMax)
     const { schema, ...beside } = readDefinition(fields)
     const bytes = Buffer.byteLength(schema)
     if (bytes > limits.schemaBytesMax)
@@ -207,7 +211,11 @@ export class Call {
         Code.SCHEMA_TOO_LARGE,
         `references, metadata and rules may have ${SMALL_BYTES} bytes together`,
       )
-    return { definition: { ...beside, schema }, normalizes: this.flag('normalize'), fields }
+    return {
+      definition: { ...beside, schema },
+      normalizes: this.flag('normalize'),
+      fields: { ...fields, references: null },
+    }
   }
 
   /**

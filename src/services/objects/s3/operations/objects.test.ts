@@ -220,3 +220,13 @@ test('a completion can be repeated if a late retry of a part overtakes it', () =
     expect([overtaken.code, (await complete()).status]).toEqual(['ServiceUnavailable', 200])
     expect((await s3('GET /one/k')).text).toBe(DIGITS)
   }))
+
+test('a page ends early if its names are full of characters that XML escapes', () =>
+  playS3(async s3 => {
+    await s3('PUT /one')
+    for (let index = 10; index < 62; index++) await s3(`PUT /one/${index}${'%22'.repeat(1_000)}`)
+    const { text } = await s3('GET /one?list-type=2')
+    expect(text).toContain('<KeyCount>50<')
+    const [, token] = /<NextContinuationToken>(.+?)</.exec(text)!
+    expect((await s3(`GET /one?list-type=2&continuation-token=${token}`)).text).toContain('<KeyCount>2<')
+  }))
