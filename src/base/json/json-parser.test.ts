@@ -92,8 +92,9 @@ test('skips comments and takes a key twice only if it is told to', () => {
 test('reads a large array element by element, each with its own limit of values', () => {
   const parser = new JsonParser('{"a": [[1], [2]], "b": null}', { valuesMax: 2 })
   const read: string[] = []
-  for (const name of parser.members()) read.push(name, ...Array.from(parser.elements(), printJson))
+  for (const name of parser.members()) read.push(name, ...parser.elements(() => printJson(parser.value())))
   expect(read).toEqual(['a', '[1]', '[2]', 'b'])
   expect(() => [...new JsonParser('[]').members()]).toThrow('expected an object')
-  expect(() => [...new JsonParser('[1 2]').elements()]).toThrow('after array element')
+  const malformed = new JsonParser('[1 2]')
+  expect(() => [...malformed.elements(() => malformed.value())]).toThrow('after array element')
 })

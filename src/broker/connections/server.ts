@@ -72,6 +72,8 @@ export interface ServerOptions {
 export class Server {
   readonly #options: ServerOptions
   readonly memory: RequestMemory
+  /** Takes the place of `memory` for the clients of services, so that they pause no other connection. */
+  readonly #serviceMemory: RequestMemory
   readonly #loginMemory = new RequestMemory(LOGIN_MEMORY_BYTES)
   readonly #evictor: SlowReaderEvictor
   readonly #received: ReceivedBytes
@@ -94,6 +96,7 @@ export class Server {
     this.#evictor = new SlowReaderEvictor(options.clock, options.responses, this.#connections)
     this.#received = new ReceivedBytes(options.pool)
     this.memory = new RequestMemory(options.config.value('loggerhead.request.memory.bytes'))
+    this.#serviceMemory = new RequestMemory(this.memory.bytesMax / 2)
   }
 
   /** The certificates of the listeners with TLS, by their names. */
@@ -257,7 +260,7 @@ export class Server {
       pool,
       clock,
       logger,
-      memory: this.memory,
+      memory: own.listenerName === SERVICE_LISTENER ? this.#serviceMemory : this.memory,
       loginMemory: this.#loginMemory,
       scheduler: this.#options.resources.scheduler,
       responses,

@@ -1,4 +1,6 @@
 /** Gives all errors of the services' own JSON APIs one form, `Failure`. */
+
+import { isError } from '../../base/built-ins.ts'
 import { CorruptionError } from '../../base/disk.ts'
 import { HttpError, type HttpResponse } from '../../base/http/http.ts'
 import { logBug } from '../../base/logger.ts'
@@ -60,6 +62,8 @@ export function failureOf(
   // The broker restores the damaged batches from other replicas, and has logged where they are.
   if (error instanceof CorruptionError)
     return { status: 503, error: 'KAFKA_STORAGE_ERROR', message: 'a log of the broker is damaged' }
+  if (isError(error) && error.name === 'AbortError')
+    return { status: 503, error: 'UNAVAILABLE', message: 'the request has ended' }
   logBug(logger, `the service ${service}`, error)
   return { status: 500, error: 'UNKNOWN_SERVER_ERROR', message: `the ${service} has a bug: see the log` }
 }

@@ -9,6 +9,7 @@
  */
 import type { HttpResponse, WritePart } from '../../../base/http/http.ts'
 import { isJsonArray, type Json, printJson } from '../../../base/json/json-parser.ts'
+import { SMALL_MESSAGE_BYTES } from '../../../base/rpc.ts'
 import type { OutgoingRecord } from '../../../client/producer.ts'
 import type { RecordPart } from '../../../schemas/wire-format.ts'
 import { refusal } from '../../api/failure.ts'
@@ -32,6 +33,7 @@ const LOGIN_CHECK_MS = 10_000
 const STREAMS_BYTES_MAX = 256 << 20
 /** The memory of a record beside its JSON, with its error and its line of the response. */
 const RECORD_BYTES = 1 << 10
+const HEADER_BYTES = 256
 const TIME_MAX = Date.UTC(10_000, 0) - 1
 const [QUOTE, BACKSLASH, OPEN, CLOSE, SPACE] = Buffer.from('"\\{} ')
 
@@ -103,7 +105,10 @@ async function produceAll(call: Call, objects: readonly Buffer[], grow: (bytes: 
   for (const bytes of objects) {
     call.request.signal.throwIfAborted()
     const draft = await readRecord(call, bytes, schemas).catch(error => ({ error }))
-    if ('record' in draft) grow((draft.record.key?.length ?? 0) + (draft.record.value?.length ?? 0))
+    if ('record' in draft) {
+      const { key, value, headers } = draft.record
+      grow((key?.length ?? 0) + (value?.length ?? 0) + HEADER_BYTES * headers.length)
+    }
     drafts.push(draft)
     await host.turnBudget.pause()
   }
@@ -147,6 +152,16 @@ function lineOf(json: object): string {
 
 /** Returns a record, and what the response says about its key and its value. */
 async function readRecord(call: Call, bytes: Buffer, schemas: Schemas) {
+  if (bytes.length > SMALL_MESSAGE_BYTES) await call.bus.host.turnBudget.yield()
+  const parsed = parseRecord(call, bytes)
+  const key = await encodePart(call, 'key', parsed.key, schemas)
+  const value = await encodePart(call, 'value', parsed.value, schemas)
+  const record: OutgoingRecord = { ...parsed, key: key.bytes, value: value.bytes }
+  return { record, key: key.report, value: value.report }
+}
+
+/** The result has no tree of JSON, which takes far more memory than the streams count. */
+function parseRecord(call: Call, bytes: Buffer) {
   const fields = objectOf(parserOf(bytes).value(), 'a record', FIELDS)
   const headers = fields.get('headers') ?? []
   if (!isJsonArray(headers)) throw invalid('headers', 'an array')
@@ -154,19 +169,17 @@ async function readRecord(call: Call, bytes: Buffer, schemas: Schemas) {
   if (partition !== undefined && partition < 0)
     throw proxyError('PARTITION_NOT_FOUND', 'partition_id is negative')
   const timestamp = timestampOf(fields.get('timestamp')) ?? call.bus.host.clock.wall()
-  const key = await readPart(call, 'key', fields.get('key'), schemas)
-  const value = await readPart(call, 'value', fields.get('value'), schemas)
-  const record: OutgoingRecord = {
-    key: key.bytes,
-    value: value.bytes,
-    headers: headers.map(headerOf),
-    timestamp,
-    partition,
-  }
-  return { record, key: key.report, value: value.report }
+  const key = parsePart('key', fields.get('key'))
+  const value = parsePart('value', fields.get('value'))
+  return { key, value, headers: headers.map(headerOf), timestamp, partition }
 }
 
-async function readPart(call: Call, part: RecordPart, json: Json | undefined, schemas: Schemas) {
+/** A key or a value: its bytes, or JSON that a schema has yet to encode. */
+type ParsedPart =
+  | { bytes: Buffer | null; report?: object }
+  | { json: Buffer; choice: Parameters<typeof findSchema>[2] }
+
+function parsePart(part: RecordPart, json: Json | undefined): ParsedPart {
   if (json === undefined || json === null) return { bytes: null }
   const fields = objectOf(json, part, PART_FIELDS)
   const text = (name: string) => textOf(fields.get(name), `${part}.${name}`)
@@ -191,10 +204,16 @@ async function readPart(call: Call, part: RecordPart, json: Json | undefined, sc
       `${part}.type`,
       'BINARY, JSON or STRING, or else AVRO, JSONSCHEMA or PROTOBUF with a schema',
     )
+  return { json: Buffer.from(printJson(fields.get('data') ?? null)), choice }
+}
+
+async function encodePart(call: Call, part: RecordPart, parsed: ParsedPart, schemas: Schemas) {
+  if ('bytes' in parsed) return parsed
+  const { json, choice } = parsed
   const name = JSON.stringify([part, choice])
   if (!schemas.has(name)) schemas.set(name, findSchema(call, part, choice))
   const schema = await schemas.get(name)!
-  const bytes = (await encodeAll(call, part, schema, [printJson(fields.get('data') ?? null)]))[0]!
+  const bytes = (await encodeAll(call, part, schema, [String(json)]))[0]!
   const { subject, id, version, source } = schema
   const found = source.type === 'JSON' ? 'JSONSCHEMA' : source.type
   return {

@@ -114,19 +114,11 @@ export function malformed(message?: string) {
  * const keys = (await readXml(call, 'Delete', 2 << 20)).all('Object').map(one => one.require('Key').text)
  */
 export async function readXml(call: S3Call, root: string, bytesMax = 64 << 10): Promise<XmlNode> {
-  return parseInTurn(call, await call.readBody(bytesMax), root)
-}
-
-/**
- * A tree can take thirty times the memory of its text, so documents of several pieces wait for each other.
- */
-export function parseInTurn(
-  { host, xmlParser, signal }: S3Call,
-  body: Buffer,
-  root: string,
-): Promise<XmlNode> {
+  const { host, xmlParser, signal } = call
+  const body = await call.readBody(bytesMax)
   const parse = () => parseDocument(body, root, host.turnBudget)
   if (body.length <= PIECE_LENGTH) return parse()
+  // A tree can take thirty times the memory of its text, so large documents wait for each other.
   return xmlParser.run(() => (signal.aborted ? Promise.reject(s3Error('IncompleteBody')) : parse()))
 }
 

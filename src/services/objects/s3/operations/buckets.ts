@@ -6,7 +6,7 @@ import { awaitEvents } from '../../store/relay.ts'
 import { allows } from '../auth/rights.ts'
 import type { Operation, S3Call } from '../operation.ts'
 import { integerOf } from '../request.ts'
-import { parseInTurn, xmlResponse } from '../xml.ts'
+import { parseDocument, xmlResponse } from '../xml.ts'
 
 const REGION = 'us-east-1'
 const BUCKETS_MAX = 10_000
@@ -59,7 +59,8 @@ async function create(call: S3Call): Promise<HttpResponse> {
   const { bucketName, buckets, principal, host } = call
   requireBucketName(bucketName)
   const body = await call.readBody(4 << 10)
-  if (body.length > 0) (await parseInTurn(call, body, 'CreateBucketConfiguration')).only('LocationConstraint')
+  if (body.length > 0)
+    (await parseDocument(body, 'CreateBucketConfiguration', host.turnBudget)).only('LocationConstraint')
   // Amazon lets a client repeat this only in us-east-1, which needs no body. Programs rely on both answers.
   if (!(await createBucket(buckets, bucketName, principal.user)) && body.length > 0)
     throw s3Error('BucketAlreadyOwnedByYou', undefined, { BucketName: bucketName })
