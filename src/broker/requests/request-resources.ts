@@ -48,8 +48,10 @@ export class RequestResources {
     return this.#smallBytesMax
   }
 
-  /** Returns how long a fetch may wait now, if it has waited `waitedMs` of its `waitMsMax`. */
-  pollWaitMs(isLarge: boolean, waitedMs: number, waitMsMax: number): number {
+  /** Returns how long a fetch may wait now, if it has waited `elapsedMs` of its `waitMsMax`. */
+  pollWaitMs(isLarge: boolean, elapsedMs: number, waitMsMax: number): number {
+    // A rounding error must not leave a wait that is too short to move the clock.
+    const waitedMs = Math.round(elapsedMs * 1_000) / 1_000
     const remainingMs = waitMsMax - waitedMs
     if (!isLarge) return remainingMs
     return Math.min(remainingMs, this.polling.waitingCount > 0 ? POLL_MS - waitedMs : POLL_MS)
