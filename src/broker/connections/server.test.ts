@@ -104,6 +104,17 @@ describe('connections', () => {
     return { server, door, clock, lines, limitHits, enter, refused, broken }
   }
 
+  test("of services do not fill the request memory of Kafka's clients", async () => {
+    const { server, enter } = await open({ 'loggerhead.request.memory.bytes': 1 << 20 })
+    const unfinished = Buffer.alloc(100_000)
+    unfinished.writeInt32BE(200_000)
+    const tunnels = Array.from({ length: 20 }, () => new FakeConnection('127.0.0.1'))
+    for (const tunnel of tunnels) server.acceptService(tunnel, 'alice', () => 0).data(unfinished)
+    const [client] = enter('127.0.0.1')
+    client!.events.data(unfinished)
+    expect([tunnels.at(-1)!.isPaused, client!.connection.isPaused]).toEqual([true, false])
+  })
+
   test('are limited in total', async () => {
     const { server, enter, refused, lines } = await open({ 'max.connections': 3 })
     const entered = enter('127.0.0.1', 5)
