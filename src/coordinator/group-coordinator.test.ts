@@ -1,7 +1,7 @@
 /**
  * @module-tag system
  */
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import {
   client,
   commitRequest,
@@ -250,6 +250,17 @@ describe('offsets', () => {
     await coordinator.onTopicDeleted({ name: 't', topicId: TOPIC_ID })
     ids.t = undefined // without a topic `t`, OffsetFetch does not hide its old offsets
     expect(await committed(coordinator, 'g')).toEqual({ 't-1': 1 })
+  })
+
+  test.each([2, 200])('are read once when %i topics are deleted together', async count => {
+    const { coordinator } = await openCoordinator()
+    await coordinator.commitOffsets(commitRequest('g', { 0: 5 }), commitV9)
+    await coordinator.commitOffsets(commitRequest('g', { 0: 6 }, { topic: 'u' }), commitV9)
+    const scans = vi.spyOn(coordinator.runtime.require(coordinator.coordinatorPartition('g')).store, 'offsets')
+    const names = Array.from({ length: count }, (_, index) => `t${index || ''}`)
+    await Promise.all(names.map(name => coordinator.onTopicDeleted({ name, topicId: TOPIC_ID })))
+    expect(scans).toHaveBeenCalledOnce()
+    expect(await committed(coordinator, 'g')).toEqual({ 'u-0': 6 })
   })
 
   test('are removed by the next expiry when they could not be deleted with their topic', async () => {

@@ -59,7 +59,8 @@ import { fetchOffsets, refusedOffsets } from './groups/offset-fetch.ts'
 import {
   deleteGroup,
   expireOffsets,
-  forgetTopic,
+  forgetTopics,
+  type DeletedTopic,
   inParts,
   serveOffsetDelete,
 } from './groups/offset-removal.ts'
@@ -130,6 +131,9 @@ export class GroupCoordinator {
   readonly #runtime: CoordinatorRuntime<GroupPartition>
   readonly #logger: CoordinatorLogger
   #expiryTimer: Timer | null = null
+  /** The topics for the next pass of `onTopicDeleted`, and the promise of the last pass. */
+  readonly #deletedTopics: DeletedTopic[] = []
+  #forgetting = Promise.resolve()
   #isClosed = false
 
   constructor(options: GroupCoordinatorOptions) {
@@ -432,7 +436,7 @@ export class GroupCoordinator {
       } catch (error) {
         return { groupId, errorCode: appendErrorCode(error) }
       }
-    })
+    }, this.#budget)
     return { results }
   }
 
@@ -445,13 +449,19 @@ export class GroupCoordinator {
     }
   }
 
-  /** Deletes the offsets that groups have committed for a deleted topic. */
-  async onTopicDeleted(topic: { name: string; topicId: string }): Promise<void> {
-    for (const partition of [...this.#runtime.coordinators()]) {
-      await this.#tend(partition, 'offsets of a deleted topic could not be removed', () =>
-        forgetTopic(partition, topic),
-      )
-    }
+  /**
+   * Deletes the offsets that groups have committed for a deleted topic. That reads all groups, so the topics
+   * that are deleted meanwhile share the next pass.
+   */
+  onTopicDeleted({ name, topicId }: { name: string; topicId: string }): Promise<void> {
+    if (this.#deletedTopics.push({ name, topicId, deletedAt: this.#clock.wall() }) > 1) return this.#forgetting
+    this.#forgetting = this.#forgetting.then(async () => {
+      const topics = this.#deletedTopics.splice(0)
+      for (const partition of [...this.#runtime.coordinators()]) {
+        await this.#tend(partition, 'offsets of a deleted topic could not be removed', () => forgetTopics(partition, topics, this.#budget))
+      }
+    })
+    return this.#forgetting
   }
 
   /** Removes expired offsets. A timer calls this method every `offsets.retention.check.interval.ms`. */

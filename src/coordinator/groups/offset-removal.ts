@@ -7,6 +7,7 @@
  * - All other offsets expire when the retention time has passed since their own commit.
  * - An empty group without offsets is removed as well.
  */
+import type { TurnBudget } from '../../base/clock.ts'
 import type { AgeOf, RetentionClock } from '../../base/retention-clock.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import type { KeyedRecord } from '../../protocol/logged-entry.ts'
@@ -33,7 +34,7 @@ export async function deleteGroup(partition: GroupPartition, groupId: string): P
 
 async function removeGroup(partition: GroupPartition, entry: GroupEntry): Promise<void> {
   const groupId = entry.group.id
-  const read = () => Array.fromAsync(partition.store.offsets(groupId))
+  const read = () => Array.fromAsync(partition.store.offsets(groupId), ({ topic, partitionIndex }) => ({ topic, partitionIndex }))
   await partition.settle(entry, read, offsets => {
     if (partition.find(groupId) !== entry) throw new KafkaError('GROUP_ID_NOT_FOUND')
     if (entry.group.state !== 'Empty') throw new KafkaError('NON_EMPTY_GROUP')
@@ -48,10 +49,11 @@ export async function serveOffsetDelete(partition: GroupPartition, request: Requ
   const asked = request.topics.flatMap(({ name, partitions }) =>
     partitions.map(({ partitionIndex }) => ({ topic: name, partitionIndex })),
   )
-  const wanted = asked.filter(one => hasPartition(partition.world.topics, one.topic, one.partitionIndex))
+  const known = asked.filter(offset => hasPartition(partition.world.topics, offset.topic, offset.partitionIndex))
+  const wanted = [...new Map(known.map(offset => [nameOf(offset), offset])).values()]
   const errorCodes = await deleteOffsets(partition, request.groupId, wanted)
-  const codes = new Map(wanted.map((offset, i) => [offset, errorCodes[i]!]))
-  const all = asked.map(offset => codes.get(offset) ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+  const codes = new Map(wanted.map((offset, i) => [nameOf(offset), errorCodes[i]!]))
+  const all = asked.map(offset => codes.get(nameOf(offset)) ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
   let next = 0
   const topics = request.topics.map(({ name, partitions }) => ({
     name,
@@ -96,18 +98,32 @@ async function deleteOffsets(
   return errorCodes
 }
 
-/** Deletes all offsets of a deleted topic, but not those of a new topic with the same name. */
-export async function forgetTopic(
-  partition: GroupPartition,
-  { name, topicId }: { name: string; topicId: string },
-): Promise<void> {
+export interface DeletedTopic {
+  readonly name: string
+  readonly topicId: string
+  /** An offset without a topic id that is committed after this time belongs to a new topic. */
+  readonly deletedAt: number
+}
+
+/**
+ * Deletes all offsets of deleted topics, but not those of new topics with the same names. Reads each group
+ * once, however many topics there are.
+ */
+export async function forgetTopics(partition: GroupPartition, topics: readonly DeletedTopic[], budget: TurnBudget): Promise<void> {
+  const byName = Map.groupBy(topics, ({ name }) => name)
+  const onlyName = byName.size === 1 ? topics[0]!.name : undefined
+  const isDeleted = ({ topic, committed }: StoredOffset) =>
+    byName.get(topic)?.some(({ topicId, deletedAt }) => committed.topicId === ZERO_UUID ? committed.commitTimestamp <= deletedAt : committed.topicId === topicId)
   await forEachGroup(partition, async entry => {
     const { id } = entry.group
     const read = async () => {
-      const offsets = await Array.fromAsync(partition.store.offsets(id, name))
-      return offsets.filter(({ committed }) => isOfTopic(committed, topicId))
+      const tombstones: KeyedRecord[] = []
+      for await (const offset of partition.store.offsets(id, onlyName))
+        if (isDeleted(offset)) tombstones.push(tombstone(id, offset))
+      return tombstones
     }
-    await partition.settle(entry, read, offsets => offsets.map(offset => tombstone(id, offset)))
+    await partition.settle(entry, read, tombstones => tombstones)
+    await budget.pause()
   })
 }
 
@@ -224,16 +240,17 @@ function tombstone(
  */
 const SLICE_OFFSETS = 1_000
 
-const PART = 500
+const PART = 100
 
 /**
- * Calls `remove` for all items, and returns the results in order. Processes a few hundred items at a time, so
+ * Calls `remove` for all items, and returns the results in order. Processes a hundred items at a time, so
  * that other requests are served in between.
  */
-export async function inParts<T, R>(items: readonly T[], remove: (item: T) => Promise<R>): Promise<R[]> {
+export async function inParts<T, R>(items: readonly T[], remove: (item: T) => Promise<R>, budget: TurnBudget): Promise<R[]> {
   const results: R[] = []
   for (let at = 0; at < items.length; at += PART) {
     results.push(...(await Promise.all(items.slice(at, at + PART).map(remove))))
+    await budget.pause()
   }
   return results
 }
