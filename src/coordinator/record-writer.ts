@@ -244,3 +244,8 @@ function bytesOf(records: readonly KeyedRecord[]): number {
   for (const { key, value } of records) bytes += key.length + (value?.length ?? 0) + RECORD_OVERHEAD_BYTES
   return bytes
 }
+
+/**
+ * Ids up to this length cost little memory in the index of an engine, so their stored keys are not counted.
+ */
+export const ORDINARY_ID_LENGTH = 255

@@ -151,3 +151,16 @@ test('the records of a commit do not multiply a long group id without bound', as
   const { records, errorCodes } = planCommit(wide, false, topics, 4_096, 0)
   expect([records.length, errorCodes[0]!.at(-1)]).toEqual([525, ErrorCode.INVALID_COMMIT_OFFSET_SIZE])
 })
+
+test('a long group id counts once for each partition with an offset', async () => {
+  const { coordinator } = await scriptAfter('topic wide 100')
+  const commit = async (index: number) => {
+    const request = commitRequest('g'.repeat(32_000), { [index]: 1 })
+    const topics = request.topics.map(topic => ({ ...topic, name: 'wide' }))
+    return (await coordinator.commitOffsets({ ...request, topics }, { version: 8 })).topics[0]!.partitions[0]!
+      .errorCode
+  }
+  let count = 0
+  while (count < 100 && (await commit(count)) === ErrorCode.NONE) count++
+  expect([count, await commit(0)]).toEqual([23, ErrorCode.NONE])
+})

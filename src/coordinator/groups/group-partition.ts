@@ -17,7 +17,7 @@ import type { KeyedRecord } from '../../protocol/logged-entry.ts'
 import type { Producer } from '../../protocol/record-batch.ts'
 import type { TransactionEnd } from '../../protocol/record-control.ts'
 import type { Sleeper } from '../deadlines.ts'
-import type { RecordWriter } from '../record-writer.ts'
+import { ORDINARY_ID_LENGTH, type RecordWriter } from '../record-writer.ts'
 import type { PartitionContext, PartitionCoordinator } from '../runtime.ts'
 import { ClassicGroup } from './classic/classic-group.ts'
 import {
@@ -245,6 +245,7 @@ export class GroupPartition implements PartitionCoordinator {
     const entry = this.#requireCommitter(id, claim, commit)
     if (typeof entry === 'number') return entry
     if (records.length === 0) return ErrorCode.NONE
+    if (id.length > ORDINARY_ID_LENGTH) this.#reserveLongKeys(entry, commit)
     // Committed offsets are only in the store, but those of an open transaction are in memory too.
     const growth = producer ? records.reduce((bytes, { key }) => bytes + pendingBytesOf(key), 0) : 0
     if (producer) this.world.memory.require({ id, bytes: entry.bytes }, growth, false)
@@ -396,6 +397,22 @@ export class GroupPartition implements PartitionCoordinator {
     entry.bytes = bytes
   }
 
+  /** The key of each offset repeats the group id, and the engine's index keeps long keys in memory. */
+  #reserveLongKeys(entry: GroupEntry, { partitions }: Commit): void {
+    const { id } = entry.group
+    const known = entry.longKeys ?? new Set()
+    const added = new Set(
+      partitions.map(({ topicId, partitionIndex }) => `${topicId} ${partitionIndex}`),
+    ).difference(known)
+    // The size of the group covers the first key.
+    const growth = (added.size - Number(known.size === 0)) * Buffer.byteLength(id)
+    this.world.memory.require({ id, bytes: entry.bytes }, growth, false)
+    for (const key of added) known.add(key)
+    entry.longKeys = known
+    entry.reservedBytes += growth
+    this.#recount(id)
+  }
+
   /** Like `#track`, after a wait during which the group may have gone. */
   #recount(groupId: string): void {
     const entry = this.#groups.get(groupId)
@@ -452,8 +469,10 @@ export class GroupEntry implements Sleeper {
   changes = 0
   /** The size with which the group counts in the memory of all groups. */
   bytes = 0
-  /** The memory for offsets of transactions that are on their way to the store. */
+  /** The memory for offsets of transactions that are on their way to the store, and for `longKeys`. */
   reservedBytes = 0
+  /** If the id is long: the partitions for which this coordinator has stored offsets. */
+  longKeys: Set<string> | undefined
   owner: Owner
 
   constructor(group: Group, partition: GroupPartition) {

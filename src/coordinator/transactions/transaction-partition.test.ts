@@ -369,3 +369,17 @@ test('ids that nobody uses are forgotten, but no open transaction is', async () 
   expect(await partition.find('open')).toBeDefined()
   expect(log.records.at(-1)!.value).toBeNull()
 })
+
+test('long ids are limited in bytes for each user, until they expire', async () => {
+  const { partition } = await open()
+  const register = (id: string, owner: string) =>
+    partition.register(id.padEnd(32_000), { timeoutMs: 1_000, present: undefined }, owner).then(
+      () => true,
+      () => false,
+    )
+  let count = 0
+  while (count < 100 && (await register(`${count}`, 'ann'))) count++
+  expect([count, await register('0', 'ann'), await register('b', 'bob')]).toEqual([52, true, true])
+  await partition.expire(() => 1, 1)
+  expect(await register('next', 'ann')).toBe(true)
+})

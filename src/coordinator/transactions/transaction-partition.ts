@@ -19,7 +19,7 @@ import { KafkaError } from '../../protocol/errors.ts'
 import { NO_PRODUCER_ID, type Producer } from '../../protocol/record-batch.ts'
 import type { TransactionEnd } from '../../protocol/record-control.ts'
 import type { Sleeper } from '../deadlines.ts'
-import type { RecordWriter } from '../record-writer.ts'
+import { ORDINARY_ID_LENGTH, type RecordWriter } from '../record-writer.ts'
 import type { PartitionContext, PartitionCoordinator } from '../runtime.ts'
 import {
   addPartitions,
@@ -61,6 +61,8 @@ const SETTLE_MS = 2_000
  * client asks again because it did not get the answer, so only what is in memory does.
  */
 const IDLE_IDS_MAX = 1_000
+/** The bytes of all long ids in one partition. The engine's index keeps long keys in memory. */
+const LONG_IDS_BYTES_MAX = 2 << 20
 const CHARACTERS_PER_ID = 128
 /**
  * Ids whose registration this coordinator does not remember share one owner, so they cannot take all room.
@@ -81,6 +83,8 @@ export class TransactionPartition implements PartitionCoordinator {
   /** Size of the open transactions, which are all in memory; see `sizeOf`. */
   readonly openSize = new OwnerQuota()
   #idleWeight = 0
+  /** The bytes of the long ids that the last `expire` has kept, and of those that were registered since. */
+  #longIds = new OwnerQuota()
   #isDropped = false
 
   constructor(options: {
@@ -120,6 +124,7 @@ export class TransactionPartition implements PartitionCoordinator {
     return this.#inTurn(id, async (entry, since) => {
       await this.#settle(entry, since)
       requireNewest(entry.state, registration)
+      if (!entry.state) this.#reserveId(id, owner)
       if (entry.state?.status === 'Ongoing') {
         await this.#decide(entry, fence(entry.state, this.#now))
         await this.#settle(entry, this.#clock.mono())
@@ -193,13 +198,17 @@ export class TransactionPartition implements PartitionCoordinator {
   /** Removes the transactional ids that no client has used for some time. */
   async expire(ageOf: AgeOf, expirationMs: number): Promise<void> {
     const isExpired = (state: TransactionState) => !isOpen(state) && ageOf(state.updatedAt) >= expirationMs
+    const kept = new OwnerQuota()
     for await (const stored of this.store.all()) {
+      for (const { transactionalId, state } of stored)
+        if (!isExpired(state)) kept.add(undefined, longBytesOf(transactionalId))
       for (const { transactionalId } of stored.filter(({ state }) => isExpired(state))) {
         await this.#inTurn(transactionalId, async entry => {
           if (entry.state && isExpired(entry.state)) await this.#save(entry, undefined)
         })
       }
     }
+    if (kept.used !== this.#longIds.used) this.#longIds = kept
   }
 
   drop(): void {
@@ -230,6 +239,16 @@ export class TransactionPartition implements PartitionCoordinator {
 
   get #now(): number {
     return this.#clock.wall()
+  }
+
+  #reserveId(id: string, owner: Owner): void {
+    const bytes = longBytesOf(id)
+    if (!this.#longIds.allows(owner, bytes, LONG_IDS_BYTES_MAX))
+      throw new KafkaError(
+        'INVALID_REQUEST',
+        `too many transactional ids have more than ${ORDINARY_ID_LENGTH} characters`,
+      )
+    this.#longIds.add(owner, bytes)
   }
 
   #entryOf(id: string): Entry {
@@ -384,6 +403,10 @@ export class TransactionPartition implements PartitionCoordinator {
  */
 function weightOf(id: string): number {
   return 1 + Math.floor(id.length / CHARACTERS_PER_ID)
+}
+
+function longBytesOf(id: string): number {
+  return id.length > ORDINARY_ID_LENGTH ? Buffer.byteLength(id) : 0
 }
 
 /** Returns the weight of an open transaction's id, and 1 more for each of its partitions. */
