@@ -79,7 +79,11 @@ export class Target {
   static async start(random: Random): Promise<Target> {
     Object.assign(process.env, collectingEnvironment)
     const storePort = await freePort()
-    const store = { 'loggerhead.kv.listeners': `http://127.0.0.1:${storePort}` }
+    // The floods must reach the store itself, although some listeners have SASL.
+    const store = {
+      'loggerhead.kv.listeners': `http://127.0.0.1:${storePort}`,
+      'loggerhead.kv.public': 'true',
+    }
     const listeners = await LoginListeners.create()
     const broker = await startBroker('loggerhead', {
       settings: { ...settings, ...store, ...listeners.settings },
