@@ -1,7 +1,9 @@
 /** Checks what a request to the key-value store may cost, before and after the login. */
-import { describe, expect, test, vi } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { prefixOf } from '../../src/base/grpc/grpc-messages.ts'
+import { parseJson } from '../../src/base/json/json-parser.ts'
 import { PutRequest, TxnRequest } from '../../src/kv/messages.ts'
+import { messageFromJson } from '../../src/protocol/protobuf/json-message.ts'
 import {
   bytes,
   decodeMessage,
@@ -10,6 +12,7 @@ import {
   message,
   string,
 } from '../../src/protocol/protobuf/protobuf-message.ts'
+import { ProtobufWriter } from '../../src/protocol/protobuf/protobuf-writer.ts'
 import { StoreBroker } from '../support/store-broker.ts'
 
 const REFLECTION = '/grpc.reflection.v1.ServerReflection/ServerReflectionInfo'
@@ -97,4 +100,18 @@ test('nested transactions share one limit on fields', async () => {
     store.call('KV/Txn', TxnRequest, { success: Array(count).fill({ txn: unknownFields }) }, {})
   await send(1)
   await expect(send(2)).rejects.toThrow('more than 100000 fields')
+})
+
+test.each([3, 100])('a transaction in JSON that is %i levels deep is encoded once', depth => {
+  let text = '{"success":[{"request_put":{"key":"YQ=="}}]}'
+  let expected = encodeMessage(TxnRequest, { success: [{ put: { key: Buffer.from('a') } }] })
+  for (let level = 0; level < depth; level++) {
+    text = `{"success":[{"request_txn":${text}}]}`
+    expected = encodeMessage(TxnRequest, { success: [{ txn: expected }] })
+  }
+  const encodings = vi.spyOn(ProtobufWriter.prototype, 'finish')
+  onTestFinished(() => encodings.mockRestore())
+  const txn = messageFromJson(TxnRequest, parseJson(text))
+  expect(encodings).toHaveBeenCalledTimes(1)
+  expect(encodeMessage(TxnRequest, txn)).toEqual(expected)
 })

@@ -98,10 +98,28 @@ function readValue({ kind, fields, json: options }: ProtobufField, json: Json, n
     case 'message':
       return messageFromJson(fields!, json)
     case 'encoded': {
-      const inner = innerOf(options?.fields)
+      const inner = withoutEncodedFields(innerOf(options?.fields))
       return encodeMessage(inner, messageFromJson(inner, json))
     }
   }
+}
+
+const expandedSchemas = new WeakMap<ProtobufFields, ProtobufFields>()
+
+/**
+ * Returns a schema with the same encoding, whose `encoded` fields are ordinary messages. With it, a deep
+ * message is encoded once, and not copied at each of its levels.
+ */
+function withoutEncodedFields(fields: ProtobufFields): ProtobufFields {
+  const found = expandedSchemas.get(fields)
+  if (found) return found
+  const expanded: Record<string, ProtobufField> = {}
+  expandedSchemas.set(fields, expanded)
+  for (const [name, field] of Object.entries(fields)) {
+    const inner = field.fields ?? field.json?.fields?.()
+    expanded[name] = inner ? { ...field, kind: 'message', fields: withoutEncodedFields(inner) } : field
+  }
+  return expanded
 }
 
 /** Returns an integer with all its digits, or undefined. It may be a string, and may have an exponent. */
