@@ -72,7 +72,16 @@ export const securedServicesSuite: HostileSuite = {
     const withToken = { ports, login: { token: '' } }
     const prepare = async () => {
       withToken.login.token = JSON.parse(await ask(stranger, 'kv', 'POST /v3/auth/authenticate', ADMIN)).token
-      await fillStore(withToken)
+      // Requests time out while the store still applies the writes of the last flood.
+      await until(
+        'the store to be filled',
+        () =>
+          fillStore(withToken).then(
+            () => true,
+            () => false,
+          ),
+        120_000,
+      )
     }
     const routes = await httpRoutesOf(admin, LARGE)
     const ofStranger = [

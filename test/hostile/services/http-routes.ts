@@ -149,7 +149,7 @@ async function undocumentedRoutes(): Promise<HttpRoute[]> {
   })
   const found: HttpRoute[] = []
   for (const { name, httpPaths, port } of SERVICES as Services) {
-    const routes = Object.entries<Partial<ApiRoute>>((await served.service(name)).routes ?? {})
+    const routes = Object.entries((await served.service(name)).routes ?? {}) as [string, Partial<ApiRoute>][]
     if (routes.some(([line]) => line.endsWith('/openapi.json'))) continue
     for (const [line, { input, body }] of routes) {
       if (!input) continue
