@@ -28,6 +28,7 @@ import packageJson from '../package.json' with { type: 'json' }
 import { entryPoints } from '../scripts/entry-points.mjs'
 import { programOf } from '../src/base/node/threads/programs.ts'
 import { ApiVersions } from '../src/protocol/messages/api-versions.ts'
+import { certificatePath } from './support/certificates.ts'
 import { docstringExamples } from './support/docstring-examples.ts'
 import { createTopic, fetchAll, produce } from './support/live-broker.ts'
 import { RawClient } from './support/raw-client.ts'
@@ -253,6 +254,18 @@ test('is CommonJS for loaders that cannot require ES modules', () => {
   const flags = ['--no-experimental-require-module', '-e', script]
   const output = execFileSync(process.execPath, flags, { cwd: installed, encoding: 'utf8' })
   expect(output).toContain('kept true\n')
+})
+
+test('reads a PKCS12 store in loaders that cannot require ES modules', () => {
+  const config = {
+    listeners: 'SSL://127.0.0.1:0',
+    'ssl.keystore.location': certificatePath('server.p12'),
+    'ssl.keystore.password': 'secret',
+  }
+  const options = JSON.stringify({ dataDir: join(folder, 'pkcs12'), config })
+  const script = `require('loggerhead').createBroker(${options}).then(broker => broker.close()).then(() => console.log('read'))`
+  const flags = ['--no-experimental-require-module', '-e', script]
+  expect(execFileSync(process.execPath, flags, { cwd: installed, encoding: 'utf8' })).toBe('read\n')
 })
 
 test('has embedded stores, however they are loaded', () => {
