@@ -160,6 +160,33 @@ test('fixed limits have the values of the source', () => {
       'src/base/node/http/http1-server.ts',
       'bodiesBytesMax: 64 << 20',
     ],
+    'whole HTTP/1.1 responses of one port that are not read yet': [
+      'src/base/node/http/http1-server.ts',
+      'unreadBytesMax: 256 << 20',
+    ],
+    'size of a request to the key-value store without a login, if it demands one': [
+      'src/base/rpc.ts',
+      'SMALL_MESSAGE_BYTES = 16 << 10',
+    ],
+    'fields of a request to the key-value store, with packed numbers; and those of all its nested transactions':
+      ['src/protocol/protobuf/protobuf-reader.ts', 'FIELDS_MAX = 100_000'],
+    'calls of `RangeStream` with more than 128 KiB that are sent at a time': [
+      'src/services/etcd/grpc/kv-service.ts',
+      'LARGE_STREAMS_MAX = 64',
+    ],
+    'filters of one watch': ['src/services/etcd/grpc/watch-service.ts', 'FILTERS_MAX = 100'],
+    'records of all produce requests to the REST Proxy v2 that are under way': [
+      'src/services/bus/proxy/produce.ts',
+      'MAX = 50 * RECORDS_MAX',
+    ],
+    'listings of buckets, directories and extents on one broker at a time': [
+      'src/broker/blobs/blobs.ts',
+      'LISTINGS_MAX = 4',
+    ],
+    'requests of NBD, or of NFS, that are under way on one broker': [
+      'src/services/exports/request-window.ts',
+      'PORT_REQUESTS_MAX = 2_048',
+    ],
     'changes that wait for one watch': ['src/kv/server/watcher.ts', 'PENDING_BYTES_MAX = 4 << 20'],
     'keys of all watches on one broker': ['src/kv/server/watches.ts', 'SPAN_BYTES_MAX = 32 << 20'],
     'body of an HTTP request for a stream, such as `/v3/watch`': [
