@@ -5,6 +5,7 @@
  * A timer runs between two turns of the event loop, so what the main thread has used between two ticks is the
  * cost of one turn. It is CPU time, which other programs on the machine hardly change.
  */
+import { rmSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { getHeapStatistics } from 'node:v8'
 import { isMainThread } from 'node:worker_threads'
@@ -54,6 +55,7 @@ function tick(): void {
 }
 
 if (isMainThread) {
+  rmSync(process.env.HOSTILE_PROBE!, { force: true }) // a killed broker leaves its socket
   setInterval(tick, TICK_MS).unref()
   const server = createServer(socket => {
     tick()
