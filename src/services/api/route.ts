@@ -45,7 +45,7 @@ export interface ApiRoute<
 > {
   /** One sentence for the OpenAPI document. */
   readonly summary: string
-  /** A `v.strictObject` with the parameters of the path and the query; but see `hasInputInBody`. */
+  /** An object with the parameters of the path and the query; but see `hasInputInBody`. */
   readonly input: Schema
   /** The schema of a JSON body. Without it, the handler may read the body itself. */
   readonly body?: v.GenericSchema<unknown, Body>

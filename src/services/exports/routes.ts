@@ -20,7 +20,8 @@ interface Call extends ApiCall {
 }
 
 const route = routeBuilder<Call>()
-const Named = v.strictObject({ name: nameSchema })
+/** Other parameters are ignored: the command line sends `force` with every request. */
+const Named = v.object({ name: nameSchema })
 
 export function exportRoutesOf({ kind, logs }: ExportContext): Routes<ApiRoute<Call, Promise<object>>> {
   const { service, noun } = kind
@@ -39,7 +40,7 @@ export function exportRoutesOf({ kind, logs }: ExportContext): Routes<ApiRoute<C
   return {
     [`GET /${service}`]: route({
       summary: `Lists the ${noun}s that the caller may describe.`,
-      input: v.strictObject({ after: v.optional(v.string(), '') }),
+      input: v.object({ after: v.optional(v.string(), '') }),
       right: 'filtered',
       async serve({ after }, call) {
         const names = (await call.admin.names()).filter(name => name > after)
@@ -63,9 +64,9 @@ export function exportRoutesOf({ kind, logs }: ExportContext): Routes<ApiRoute<C
     ...Object.fromEntries(changes),
     [`DELETE /${service}/:name`]: route({
       summary: `Deletes a ${noun}.`,
-      input: v.strictObject({ name: nameSchema, force: v.optional(v.boolean(), false) }),
+      input: v.object({ name: nameSchema, force: v.optional(v.string()) }),
       right: ({ name }) => on(name, 'DELETE'),
-      serve: ({ name, force }, { admin }) => admin.delete(name, force),
+      serve: ({ name, force }, { admin }) => admin.delete(name, force === 'true'),
     }),
   }
 }
