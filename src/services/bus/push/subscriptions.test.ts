@@ -1,5 +1,5 @@
 /** @module-tag system */
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { aclOf } from '../../../../test/support/console-users.ts'
 import { hitsOf } from '../../../../test/support/limit-hits.ts'
 import { loggedLines } from '../../../../test/support/logged-lines.ts'
@@ -391,6 +391,12 @@ test('subscriptions and queues read only the last 1,000 headers of a record', ()
 test('a batch that only a raised limit of decompression admits reaches a sink and a queue', () =>
   PushScene.play(
     async scene => {
+      // Virtual time does not wait for Node's thread pool.
+      const zlib = process.getBuiltinModule('node:zlib')
+      const inPool = vi
+        .spyOn(zlib, 'zstdDecompress')
+        .mockImplementation((bytes, options, done) => done(null, zlib.zstdDecompressSync(bytes, options)))
+      onTestFinished(() => inPool.mockRestore())
       await scene.put()
       const { client } = scene.cluster
       await client.requireTopic('orders')
