@@ -256,7 +256,10 @@ describe('offsets', () => {
     const { coordinator } = await openCoordinator()
     await coordinator.commitOffsets(commitRequest('g', { 0: 5 }), commitV9)
     await coordinator.commitOffsets(commitRequest('g', { 0: 6 }, { topic: 'u' }), commitV9)
-    const scans = vi.spyOn(coordinator.runtime.require(coordinator.coordinatorPartition('g')).store, 'offsets')
+    const scans = vi.spyOn(
+      coordinator.runtime.require(coordinator.coordinatorPartition('g')).store,
+      'offsets',
+    )
     const names = Array.from({ length: count }, (_, index) => `t${index || ''}`)
     await Promise.all(names.map(name => coordinator.onTopicDeleted({ name, topicId: TOPIC_ID })))
     expect(scans).toHaveBeenCalledOnce()

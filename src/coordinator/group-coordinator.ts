@@ -57,10 +57,10 @@ import { requireValid } from './groups/heartbeat/request-checks.ts'
 import { commitAnswer, commitErrorCode, planCommit } from './groups/offset-commit.ts'
 import { fetchOffsets, refusedOffsets } from './groups/offset-fetch.ts'
 import {
+  type DeletedTopic,
   deleteGroup,
   expireOffsets,
   forgetTopics,
-  type DeletedTopic,
   inParts,
   serveOffsetDelete,
 } from './groups/offset-removal.ts'
@@ -430,13 +430,17 @@ export class GroupCoordinator {
   }
 
   async delete(request: RequestOf<typeof DeleteGroups>): Promise<ResponseOf<typeof DeleteGroups>> {
-    const results = await inParts([...new Set(request.groupsNames)], async groupId => {
-      try {
-        return { groupId, errorCode: await deleteGroup(this.#require(groupId), groupId) }
-      } catch (error) {
-        return { groupId, errorCode: appendErrorCode(error) }
-      }
-    }, this.#budget)
+    const results = await inParts(
+      [...new Set(request.groupsNames)],
+      async groupId => {
+        try {
+          return { groupId, errorCode: await deleteGroup(this.#require(groupId), groupId) }
+        } catch (error) {
+          return { groupId, errorCode: appendErrorCode(error) }
+        }
+      },
+      this.#budget,
+    )
     return { results }
   }
 
@@ -454,11 +458,14 @@ export class GroupCoordinator {
    * that are deleted meanwhile share the next pass.
    */
   onTopicDeleted({ name, topicId }: { name: string; topicId: string }): Promise<void> {
-    if (this.#deletedTopics.push({ name, topicId, deletedAt: this.#clock.wall() }) > 1) return this.#forgetting
+    if (this.#deletedTopics.push({ name, topicId, deletedAt: this.#clock.wall() }) > 1)
+      return this.#forgetting
     this.#forgetting = this.#forgetting.then(async () => {
       const topics = this.#deletedTopics.splice(0)
       for (const partition of [...this.#runtime.coordinators()]) {
-        await this.#tend(partition, 'offsets of a deleted topic could not be removed', () => forgetTopics(partition, topics, this.#budget))
+        await this.#tend(partition, 'offsets of a deleted topic could not be removed', () =>
+          forgetTopics(partition, topics, this.#budget),
+        )
       }
     })
     return this.#forgetting

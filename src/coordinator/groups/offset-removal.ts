@@ -16,7 +16,7 @@ import { type RequestOf, ZERO_UUID } from '../../protocol/schema.ts'
 import type { Group } from './group.ts'
 import type { GroupEntry, GroupPartition } from './group-partition.ts'
 import type { StoredOffset } from './group-store.ts'
-import { hasPartition, isOfTopic } from './offset-commit.ts'
+import { hasPartition } from './offset-commit.ts'
 import { offsetRecord } from './record-codec.ts'
 import { ShareGroup } from './share/share-group.ts'
 import type { TopicDirectory } from './topic-directory.ts'
@@ -34,7 +34,11 @@ export async function deleteGroup(partition: GroupPartition, groupId: string): P
 
 async function removeGroup(partition: GroupPartition, entry: GroupEntry): Promise<void> {
   const groupId = entry.group.id
-  const read = () => Array.fromAsync(partition.store.offsets(groupId), ({ topic, partitionIndex }) => ({ topic, partitionIndex }))
+  const read = () =>
+    Array.fromAsync(partition.store.offsets(groupId), ({ topic, partitionIndex }) => ({
+      topic,
+      partitionIndex,
+    }))
   await partition.settle(entry, read, offsets => {
     if (partition.find(groupId) !== entry) throw new KafkaError('GROUP_ID_NOT_FOUND')
     if (entry.group.state !== 'Empty') throw new KafkaError('NON_EMPTY_GROUP')
@@ -49,7 +53,9 @@ export async function serveOffsetDelete(partition: GroupPartition, request: Requ
   const asked = request.topics.flatMap(({ name, partitions }) =>
     partitions.map(({ partitionIndex }) => ({ topic: name, partitionIndex })),
   )
-  const known = asked.filter(offset => hasPartition(partition.world.topics, offset.topic, offset.partitionIndex))
+  const known = asked.filter(offset =>
+    hasPartition(partition.world.topics, offset.topic, offset.partitionIndex),
+  )
   const wanted = [...new Map(known.map(offset => [nameOf(offset), offset])).values()]
   const errorCodes = await deleteOffsets(partition, request.groupId, wanted)
   const codes = new Map(wanted.map((offset, i) => [nameOf(offset), errorCodes[i]!]))
@@ -109,11 +115,21 @@ export interface DeletedTopic {
  * Deletes all offsets of deleted topics, but not those of new topics with the same names. Reads each group
  * once, however many topics there are.
  */
-export async function forgetTopics(partition: GroupPartition, topics: readonly DeletedTopic[], budget: TurnBudget): Promise<void> {
+export async function forgetTopics(
+  partition: GroupPartition,
+  topics: readonly DeletedTopic[],
+  budget: TurnBudget,
+): Promise<void> {
   const byName = Map.groupBy(topics, ({ name }) => name)
   const onlyName = byName.size === 1 ? topics[0]!.name : undefined
   const isDeleted = ({ topic, committed }: StoredOffset) =>
-    byName.get(topic)?.some(({ topicId, deletedAt }) => committed.topicId === ZERO_UUID ? committed.commitTimestamp <= deletedAt : committed.topicId === topicId)
+    byName
+      .get(topic)
+      ?.some(({ topicId, deletedAt }) =>
+        committed.topicId === ZERO_UUID
+          ? committed.commitTimestamp <= deletedAt
+          : committed.topicId === topicId,
+      )
   await forEachGroup(partition, async entry => {
     const { id } = entry.group
     const read = async () => {
@@ -246,7 +262,11 @@ const PART = 100
  * Calls `remove` for all items, and returns the results in order. Processes a hundred items at a time, so
  * that other requests are served in between.
  */
-export async function inParts<T, R>(items: readonly T[], remove: (item: T) => Promise<R>, budget: TurnBudget): Promise<R[]> {
+export async function inParts<T, R>(
+  items: readonly T[],
+  remove: (item: T) => Promise<R>,
+  budget: TurnBudget,
+): Promise<R[]> {
   const results: R[] = []
   for (let at = 0; at < items.length; at += PART) {
     results.push(...(await Promise.all(items.slice(at, at + PART).map(remove))))
