@@ -10,6 +10,7 @@
  *
  * The last line of the output is `N passed, N failed`.
  */
+
 import { setMaxListeners } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -19,6 +20,7 @@ import { lastLines, until } from '../../compat-tests/support/process.ts'
 import { currentBuild } from '../../scripts/current-build.mjs'
 import { SeededRandom } from '../../src/base/random.ts'
 import { findDefects } from '../attack/log-defects.ts'
+import { waitedMs } from '../attack/stopwatch.ts'
 import { parseLog } from '../attack/target.ts'
 import { measured, Report } from '../crash/report.ts'
 import { commitSeed } from '../support/commit.ts'
@@ -141,13 +143,22 @@ async function runRound(
   const answered = Promise.all(Array.from({ length: copies }, send))
   const readings: Usage[] = []
   try {
+    await Promise.race([
+      request.whenSent?.(),
+      answered,
+      sleep(60_000).then(() => round.signal.aborted || problems.add('the copies were never sent')),
+    ])
+    readings.push(await broker.takeUsage())
+    // On a busy machine, a broker that uses no CPU may only be waiting for one.
+    const starvedMs = () => waitedMs(broker.pid) + waitedMs(process.pid)
     // Some requests rightly wait for ever, such as long polls.
     for (let cpuMs = 0, idlePolls = 0; cpuMs < ROUND_CPU_MS_MAX && idlePolls < 2; ) {
+      const starvedBeforeMs = starvedMs()
       if (await Promise.race([answered, sleep(POLL_MS)])) break
       const usage = await broker.takeUsage()
       readings.push(usage)
-      cpuMs += usage.cpuMs
-      idlePolls = usage.cpuMs < IDLE_CPU_MS ? idlePolls + 1 : 0
+      cpuMs += Math.max(usage.cpuMs, IDLE_CPU_MS)
+      idlePolls = usage.cpuMs + (starvedMs() - starvedBeforeMs) / 4 < IDLE_CPU_MS ? idlePolls + 1 : 0
     }
   } finally {
     round.abort()

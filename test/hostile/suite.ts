@@ -12,6 +12,8 @@ export interface HostileRequest {
    * rejects if the response shows a defect. The connection must close when `signal` is aborted.
    */
   send(signal: AbortSignal): Promise<unknown>
+  /** Resolves when all copies are on their way, if they need a login first. The round is timed from then. */
+  whenSent?(): Promise<void>
 }
 
 export interface HostileSuite {

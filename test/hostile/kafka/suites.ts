@@ -76,6 +76,7 @@ function suiteOf(name: string, user: string | undefined, wanted: RegExp): Hostil
             barrier = new Barrier(broker.pid)
             await allowEverything(client)
           },
+          whenSent: () => barrier.opened.promise,
           // The first copy sends all sizes, and each further one the next size.
           send(signal) {
             const { frames } = built!
@@ -137,6 +138,7 @@ function sendInTurn(port: number, frames: Buffer[], barrier: Barrier, signal: Ab
  * Stops the broker while all clients write, so that it finds their requests in one turn of its event loop.
  */
 class Barrier {
+  readonly opened = Promise.withResolvers<void>()
   readonly #pid: number
   readonly #writes: (() => void)[] = []
   #clients = 0
@@ -152,6 +154,7 @@ class Barrier {
       process.kill(this.#pid, 'SIGSTOP')
       for (const ready of this.#writes) ready()
       process.kill(this.#pid, 'SIGCONT')
+      this.opened.resolve()
     }
   }
 }
