@@ -190,10 +190,11 @@ export interface Session {
    */
   mute(ms: number): void
   /**
-   * Starts no further request of the connection until the returned function is called. Missing if another
-   * broker has passed the request on.
+   * Starts no further request of the connection until the returned function is called. With `outlivesClient`,
+   * the session stays open meanwhile, even if the client disconnects. Missing if another broker has passed
+   * the request on.
    */
-  suspend?(): () => void
+  suspend?(outlivesClient: boolean): () => void
   /** Whether the client has gone, although requests that it has sent may still start. */
   readonly isDisconnected?: boolean
 }

@@ -140,6 +140,7 @@ export class ClientConnection implements Session, WatchedConnection {
   #isPaused = false
   #isEnding = false
   #suspensions = 0
+  #outlivesClient = false
   /** Whether the socket is closed, but requests that arrived before are still to be started. */
   isDisconnected = false
   #requests: ConnectionRequests
@@ -338,14 +339,15 @@ export class ClientConnection implements Session, WatchedConnection {
   }
 
   #awaitTurn({ handler }: Slot): void {
-    const resume = this.suspend()
+    const resume = this.suspend(handler?.overlaps === true)
     this.#options.scheduler
       .nextTurn(flowOf(handler?.api.name ?? '', this))
       .then(resume)
       .catch(error => this.#refuse(error))
   }
 
-  suspend(): () => void {
+  suspend(outlivesClient: boolean): () => void {
+    this.#outlivesClient = outlivesClient
     this.#suspensions++
     return () => {
       this.#suspensions--
@@ -541,7 +543,7 @@ export class ClientConnection implements Session, WatchedConnection {
    */
   disconnected(): void {
     this.isDisconnected = true
-    if (this.#suspensions === 0 || !this.#slots.some(({ handler }) => handler?.overlaps)) this.closed()
+    if (this.#suspensions === 0 || !this.#outlivesClient) this.closed()
   }
 
   /** Releases everything that the connection holds, after the socket has been closed. */

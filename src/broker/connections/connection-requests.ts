@@ -191,6 +191,8 @@ export class ConnectionRequests {
   #hasRoom(): boolean {
     const isReading = this.#unfinishedBytes > 0
     if (this.#count === 0 && !isReading) return true
+    // A paused connection would not notice that its client has left, and serve the request in vain.
+    if (this.#count === 1 && !isReading && this.#options.isBlocked()) return true
     const isAhead = isReading || (this.#count > 1 && this.#bytes > READ_AHEAD_BYTES)
     if (isAhead && this.#options.isBlocked()) {
       this.standBack()

@@ -131,6 +131,7 @@ function serveMetered<Request extends Fields, Response extends Fields>(
   const work = {
     api: api.name,
     isQuery: parts.kind === 'query',
+    expectsResponse: expectsResponse(decoded()),
     memory: parts.kind === 'poll' ? polling : serving,
     requestBytes,
     forget: () => (received.request = undefined),
@@ -163,9 +164,12 @@ function refuse(api: AnyApi, request: AnyBody, context: RequestContext, error: K
     context,
     writer,
   )
-  if (writer.firstErrorCode !== ErrorCode.NONE && request.acks !== 0) return response
+  if (writer.firstErrorCode !== ErrorCode.NONE && expectsResponse(request)) return response
   throw new Error(`${error.message} ${api.name} is not served`)
 }
+
+/** Only Produce has the field. */
+const expectsResponse = (request: AnyBody) => request.acks !== 0
 
 /** Returns whether the field, or any field inside it, is of type `records`. */
 function hasRecords({ kind, element, fields }: AnyField): boolean {

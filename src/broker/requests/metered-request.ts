@@ -30,6 +30,7 @@ const NO_ROOM = new KafkaError('REQUEST_TIMED_OUT', 'the response must wait for 
 export interface MeteredWork {
   readonly api: string
   readonly isQuery: boolean
+  readonly expectsResponse: boolean
   readonly memory: WorkingMemory
   /** The estimated heap for the decoded request. */
   readonly requestBytes: number
@@ -119,7 +120,7 @@ export class MeteredRequest implements BudgetLimits {
     this.#work.forget()
     memory.release(this.#takenBytes)
     this.#takenBytes = 0
-    const resume = session.suspend!()
+    const resume = session.suspend!(!this.#work.expectsResponse)
     const admitted = Promise.withResolvers<boolean>()
     const cancel = memory.wait(flow, bytes, () => admitted.resolve(true))
     const stopListening = session.onClose(() => cancel() && admitted.resolve(false))
