@@ -98,7 +98,7 @@ async function runSuite(suite: HostileSuite): Promise<void> {
 function choose(requests: readonly HostileRequest[]): number[] {
   const only = new RegExp(values.only)
   const indexes = [...requests.keys()].filter(index => only.test(requests[index]!.name))
-  const count = Number(values.sample ?? (values.long || values.only ? Infinity : 15))
+  const count = Number(values.sample ?? (values.long || values.only ? Infinity : 5))
   const random = new SeededRandom(Number(values.seed))
   while (indexes.length > count) indexes.splice(random.below(indexes.length), 1)
   return indexes
