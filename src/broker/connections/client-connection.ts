@@ -296,7 +296,15 @@ export class ClientConnection implements Session, WatchedConnection {
     }
     if (this.isClosed) return
     if (!this.#requests.measureUnfinished(this.#assembler)) this.#pause()
+    else if (this.#assembler.pendingBytes > 0 && this.#options.scheduler.isOverrun(now))
+      this.#readInNextTurn()
     else if (this.#requests.isWaitedFor) this.#watch.hurry()
+  }
+
+  /** One turn could otherwise copy megabytes from each of hundreds of sockets. */
+  #readInNextTurn(): void {
+    this.#pause()
+    this.#options.clock.soon(() => this.#resumeIfRoom())
   }
 
   #accept(frame: Buffer): void {

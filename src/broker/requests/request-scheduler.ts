@@ -10,6 +10,8 @@ import { FairQueue } from '../../base/collections/fair-queue.ts'
 
 /** Time of a turn for new requests, and again for those that have waited. */
 const SHARE_MS = 8
+/** Time of a turn after which large frames are no longer read either. */
+const OVERRUN_MS = 20
 const TASKS_MAX = 256
 
 /** Returns the flow of a request. A client's floods of one API do not delay its own heartbeats. */
@@ -37,6 +39,10 @@ export class RequestScheduler {
     this.#beginShare(nowMs)
     this.#clock.soon(this.#endShare)
     return true
+  }
+
+  isOverrun(nowMs: number): boolean {
+    return !this.hasTime(nowMs) && nowMs - this.#beganMs > OVERRUN_MS
   }
 
   /** Resolves in a later turn, when the flow is next. */
