@@ -173,6 +173,9 @@ export async function streamBody(
     if (typeof part === 'string') return send(part)
     if (!(Symbol.asyncIterator in part)) return send(bufferOf(part))
     await sink.withRoom(async () => {
+      // Dozens of responses may get their room in one turn, and the first piece is often the costliest.
+      await budget.yield()
+      if (signal.aborted) return
       for await (const piece of part) {
         await send(bufferOf(piece))
         if (signal.aborted) return
