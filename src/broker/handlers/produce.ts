@@ -132,7 +132,7 @@ async function produceInSteps(
       responses.push({ name: topic.name, topicId: topic.topicId, partitionResponses })
       for (const data of topic.partitionData) {
         if (batches >= STEP_BATCHES || bytes >= STEP_BYTES) {
-          resume ??= session.suspend?.()
+          resume ??= session.suspend?.(request.acks === 0)
           await broker.cluster.partitions.validator.pause(budget)
           batches = bytes = 0
         }
