@@ -52,7 +52,9 @@ function runAsNode(version: string) {
 test('prints the version', () => {
   const { status, lines } = run(['--version'])
   expect(status).toBe(0)
-  expect(lines).toEqual([expect.stringMatching(/^loggerhead \d+\.\d+\.\d+(?:-rc\.\d+)? \(Node \d+\.\d+\.\d+\)$/)])
+  expect(lines).toEqual([
+    expect.stringMatching(/^loggerhead \d+\.\d+\.\d+(?:-rc\.\d+)? \(Node \d+\.\d+\.\d+\)$/),
+  ])
 })
 
 test('reports in one line that Node is too old', () => {

@@ -8,6 +8,7 @@ import { invariant } from '../../base/assert.ts'
 import { BufferPool } from '../../base/buffer-pool.ts'
 import { type LogFields, silentLogger } from '../../base/logger.ts'
 import type { Address, Connection, ConnectionEvents, Network } from '../../base/network.ts'
+import { SeededRandom } from '../../base/random.ts'
 import { decode } from '../../protocol/codec.ts'
 import { encodeRequest } from '../../protocol/header.ts'
 import { ApiVersions } from '../../protocol/messages/api-versions.ts'
@@ -78,7 +79,13 @@ describe('connections', () => {
       },
     })
     const dispatcher = new Dispatcher(bareContext(config), served)
-    const logins = new Logins({ config, clock, dispatcher, logger: silentLogger } as unknown as LoginsOptions)
+    const logins = new Logins({
+      config,
+      clock,
+      dispatcher,
+      random: new SeededRandom(1),
+      logger: silentLogger,
+    } as unknown as LoginsOptions)
     const descriptors = new Descriptors({ max: 100, reserve: 16, filesMax: 20, unopenedFiles: () => 20 })
     const logger = { ...silentLogger, limited: (_cause: string, fields: LogFields) => lines.push(fields) }
     const limiter = new ConnectionLimiter({ settings: config, clock, logger, limitHits, descriptors })

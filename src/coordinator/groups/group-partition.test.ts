@@ -186,7 +186,7 @@ describe('the work', () => {
   })
 })
 
-test('lists the members and the offsets of a group once, however often a request names it', async () => {
+test('reads a group once, and answers each repetition of it, as Kafka does', async () => {
   const { coordinator } = await scriptAfter('consumer a topics=t', 'commit a t0')
   const described = await coordinator.describe.classic(
     { groups: ['g', 'g'], includeAuthorizedOperations: false },
@@ -197,7 +197,9 @@ test('lists the members and the offsets of a group once, however often a request
     { ...request, groups: [...request.groups, ...request.groups] },
     { version: 9 },
   )
-  expect([described.groups.length, fetched.groups?.length]).toEqual([1, 1])
+  expect([described.groups.length, fetched.groups?.length]).toEqual([2, 2])
+  expect(described.groups[1]).toBe(described.groups[0])
+  expect(fetched.groups![1]).toBe(fetched.groups![0])
 })
 
 test('refuses more task offsets than a record could have, although they stay in memory', async () => {
