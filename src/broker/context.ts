@@ -197,6 +197,8 @@ export interface Session {
   suspend?(outlivesClient: boolean): () => void
   /** Whether the client has gone, although requests that it has sent may still start. */
   readonly isDisconnected?: boolean
+  /** Set by Produce with acks=0. Such a client may leave before its requests have started. */
+  producesWithoutAcks?: boolean
 }
 
 /**
@@ -207,6 +209,8 @@ export interface Held {
   held: BufferRef[] | null
   /** The number of bytes for which this response counts towards `loggerhead.response.memory.bytes`. */
   heldBytes: number
+  /** Set if the request has queued work that other clients wait behind. Only a few others then overlap it. */
+  isExpensive?: boolean
 }
 
 /** A request that is being served. */

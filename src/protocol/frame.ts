@@ -40,6 +40,8 @@ export interface FrameOptions {
   frameBytesMin?: number
   /** Receives each complete frame, without the 4-byte size. */
   deliver: (frame: Buffer) => void
+  /** Returns whether a frame of this size may begin now. If not, `push` stops after the size. */
+  mayBegin?: (bytes: number) => boolean
   /**
    * Returns a buffer of exactly `bytes` bytes for a large frame. By default, each large frame gets a new
    * buffer. Set this function to reuse buffers.
@@ -83,6 +85,7 @@ export class FrameAssembler {
   limit = 'socket.request.max.bytes'
   readonly #frameBytesMin: number
   readonly #deliver: (frame: Buffer) => void
+  readonly #mayBegin: FrameOptions['mayBegin']
   readonly #allocate: (bytes: number) => Buffer
   readonly #keepChunk: ((chunk: Buffer, start: number) => Buffer) | undefined
 
@@ -113,6 +116,7 @@ export class FrameAssembler {
     this.frameBytesMax = options.frameBytesMax
     this.#frameBytesMin = options.frameBytesMin ?? FRAME_BYTES_MIN
     this.#deliver = options.deliver
+    this.#mayBegin = options.mayBegin
     this.#allocate = options.allocate ?? Buffer.allocUnsafeSlow
     this.#keepChunk = options.keep
   }
@@ -137,16 +141,18 @@ export class FrameAssembler {
     return sum
   }
 
-  push(received: Buffer): void {
-    if (this.#failed) return
+  /** Returns how many bytes at the end `mayBegin` has refused. The caller must push them again later. */
+  push(received: Buffer): number {
+    if (this.#failed) return 0
     let chunk = received
     let lasts = this.#keepChunk === undefined
     let at = 0
     while (at < chunk.length) {
-      if (this.#size < 0) {
-        at = this.#readSize(chunk, at)
-        if (this.#size < 0) return
+      if (this.#size < 0) at = this.#readSize(chunk, at)
+      if (this.#size < 0) return 0
+      if (this.#received === 0) {
         const size = this.#size
+        if (this.#mayBegin?.(size) === false) return chunk.length - at
         if (at + size <= chunk.length) {
           this.#size = -1
           if (!lasts) {
@@ -158,13 +164,14 @@ export class FrameAssembler {
           at += size
           continue
         }
-        this.#begin()
+        if (at < chunk.length) this.#begin()
       }
       const end = Math.min(chunk.length, at + this.#size - this.#received)
       if (end > at) this.#add(chunk, at, end)
       at = end
       if (this.#received === this.#size) this.#complete()
     }
+    return 0
   }
 
   /** Discards the unfinished frame. */

@@ -84,6 +84,7 @@ function open(limits: Partial<ConnectionLimits> = {}, handlers = desk.handlers()
   const peer = new FakeConnection()
   const { frameBytesMax = 1 << 20 } = limits
   let closedTimes = 0
+  const onSettled = vi.fn()
   const client = new ClientConnection({
     connection: peer,
     dispatcher: new Dispatcher(bareContext(config), handlers),
@@ -103,8 +104,9 @@ function open(limits: Partial<ConnectionLimits> = {}, handlers = desk.handlers()
     advertised: peer.local,
     onBroken: error => expect.unreachable(error.message),
     onClosed: () => closedTimes++,
+    onSettled,
   })
-  return { peer, client, closedTimes: () => closedTimes }
+  return { peer, client, onSettled, closedTimes: () => closedTimes }
 }
 
 const apiVersions = (correlationId: number) =>
@@ -137,6 +139,52 @@ describe('requests', () => {
     await clock.settle()
     expect([desk.begun, closedTimes(), memory.bytes]).toEqual([[1, 2, 3], 1, 0])
   })
+
+  test('that still run count towards the limits after their client has left', async () => {
+    const { client, onSettled } = open()
+    desk.isOpen = false
+    client.receive(Buffer.concat([produce(1, 1_000), produce(2, 1_000), apiVersions(3)]))
+    client.disconnected()
+    desk.answerOne()
+    await clock.settle()
+    expect(memory.bytes).toBeGreaterThan(1_000)
+    expect(onSettled).not.toHaveBeenCalled()
+    desk.answerOne()
+    await clock.settle()
+    expect([memory.bytes, desk.begun]).toEqual([0, [1, 2]])
+    expect(onSettled).toHaveBeenCalledOnce()
+  })
+
+  test('with acks=0 all start, even if their throttled producer has left', async () => {
+    const { client, closedTimes } = open()
+    client.producesWithoutAcks = true
+    client.mute(1_000)
+    client.receive(Buffer.concat(range(1, 20).map(id => produce(id, 10_000))))
+    client.disconnected()
+    await clock.advance(1_000)
+    await vi.waitUntil(closedTimes)
+    expect([desk.begun, memory.bytes]).toEqual([range(1, 20), 0])
+  })
+
+  test.each([
+    ['large ones', 3, (id: number) => produce(id, 70_000), 100],
+    ['tiny ones', 2_000, apiVersions, 12_000],
+  ])(
+    'behind one that waits stay out of the queue if a chunk has too many %s',
+    async (_, count, build, bytesMax) => {
+      const { peer, client } = open({ requestsMax: 50 })
+      desk.isOpen = false
+      const chunk = Buffer.concat([apiVersions(0), ...range(1, count).map(build)])
+      client.receive(chunk)
+      chunk.fill(0)
+      expect(memory.bytes).toBeLessThan(bytesMax)
+      desk.isOpen = true
+      desk.answerOne()
+      expect(ids(await peer.answers(count + 1))).toEqual(range(0, count))
+      await clock.settle()
+      expect([peer.isPaused, memory.bytes]).toEqual([false, 0])
+    },
+  )
 
   test('are served in order, one at a time', async () => {
     const { peer, client } = open()

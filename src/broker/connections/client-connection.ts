@@ -3,7 +3,7 @@
  *
  * The life of a request:
  *
- *   receive       a chunk of bytes arrives and is cut into frames
+ *   receive       a chunk of bytes arrives and is cut into frames, as far as the queue has room
  *   #accept       a complete frame joins the queue
  *   #startNext    the request starts when all earlier ones are answered. Only Produce requests may overlap,
  *                 so that the next batch is checked while the previous one is written to disk
@@ -20,7 +20,9 @@
  *   drained       the client has read its responses, so waiting requests may start
  *   closeFor      the client is idle, sends too slowly, or does not read its responses (`connection-watch`)
  *   end           the broker closes: requests that have started are answered, others are dropped
- *   closed        the socket is closed: everything that the connection holds is released
+ *   disconnected  the client has left: what it has produced with acks=0 still starts
+ *   closed        everything that the connection holds is released, except the requests that still run
+ *   #settle       such a request ends. Until then it counts, so that reconnecting cannot pile up work
  */
 import { InvariantError } from '../../base/assert.ts'
 import type { BufferPool, BufferRef } from '../../base/buffer-pool.ts'
@@ -41,7 +43,7 @@ import type { LimitHits } from '../requests/limit-hits.ts'
 import { flowOf, type RequestScheduler } from '../requests/request-scheduler.ts'
 import type { ConnectionLimits } from './connection-limits.ts'
 import { ConnectionMute } from './connection-mute.ts'
-import { ConnectionRequests } from './connection-requests.ts'
+import { ConnectionRequests, IN_FLIGHT_MIN } from './connection-requests.ts'
 import { ConnectionResponses } from './connection-responses.ts'
 import { ConnectionUsage } from './connection-usage.ts'
 import { ConnectionWaiters } from './connection-waiters.ts'
@@ -55,6 +57,8 @@ import type { RequestMemory } from './request-memory.ts'
 import type { ResponseMemory } from './response-memory.ts'
 
 const SIZE_BYTES = 4
+/** The assembler copies what it is given, and may stop again after one request. */
+const BACKLOG_STEP_BYTES = 16 << 10
 const NO_FRAME = Buffer.alloc(0)
 const UNKNOWN_SOFTWARE: ClientSoftware = { name: 'unknown', version: 'unknown' }
 
@@ -103,6 +107,8 @@ export interface ConnectionOptions {
   listenerName: string
   advertised: Address
   onClosed: () => void
+  /** Called after `onClosed`, when the broker no longer works on any request of the connection. */
+  onSettled: () => void
   /** Called if an invariant is broken while a request is handled. The caller must stop the broker. */
   onBroken: (error: InvariantError) => void
 }
@@ -130,6 +136,10 @@ export class ClientConnection implements Session, WatchedConnection {
   /** The requests in order of arrival. The first `#started` of them have started. */
   #slots: Slot[] = []
   #started = 0
+  /** The rest of a chunk for whose requests the queue had no room. The connection is paused meanwhile. */
+  #backlog: Buffer | undefined
+  /** The requests that were running when the connection closed, and still are. */
+  #orphans: Set<Slot> | undefined
   #pausedAt = 0
   /**
    * The time at which the event loop began its current work for this connection. With it, the broker finds
@@ -143,6 +153,7 @@ export class ClientConnection implements Session, WatchedConnection {
   #outlivesClient = false
   /** Whether the socket is closed, but requests that arrived before are still to be started. */
   isDisconnected = false
+  producesWithoutAcks = false
   #requests: ConnectionRequests
   readonly #responses: ConnectionResponses
   readonly #watch: ConnectionWatch
@@ -168,6 +179,7 @@ export class ClientConnection implements Session, WatchedConnection {
       frameBytesMax: limits.frameBytesMax,
       frameBytesMin: options.gate && 1, // an old client sends the messages of a login without a header
       deliver: frame => this.#accept(frame),
+      mayBegin: bytes => !this.isClosed && this.#requests.mayBegin(bytes),
       allocate: bytes => this.#frameMemory.allocate(bytes),
       keep: (chunk, start) => options.received.keep(chunk, start),
     })
@@ -284,21 +296,43 @@ export class ClientConnection implements Session, WatchedConnection {
 
   receive(chunk: Buffer): void {
     if (this.isClosed || this.#isEnding) return
+    if (this.#backlog) {
+      this.#backlog = Buffer.concat([this.#backlog, chunk])
+      return
+    }
+    const leftBytes = this.#assemble(chunk)
+    if (leftBytes > 0) this.#backlog = Buffer.from(chunk.subarray(-leftBytes))
+  }
+
+  /** Cuts a chunk into requests, and returns how many of its bytes must wait. */
+  #assemble(chunk: Buffer): number {
     const now = this.#options.clock.mono()
     this.#busySince = now
     this.#watch.lastActivity = now
     if (this.#assembler.pendingBytes === 0) this.#watch.unfinishedSince = now
+    let leftBytes = 0
     try {
-      this.#assembler.push(chunk)
+      leftBytes = this.#assembler.push(chunk)
     } catch (error) {
       this.#refuse(error)
-      return
     }
-    if (this.isClosed) return
-    if (!this.#requests.measureUnfinished(this.#assembler)) this.#pause()
+    if (this.isClosed) return 0
+    if (!this.#requests.measureUnfinished(this.#assembler) || leftBytes > 0) this.#pause()
     else if (this.#assembler.pendingBytes > 0 && this.#options.scheduler.isOverrun(now))
       this.#readInNextTurn()
     else if (this.#requests.isWaitedFor) this.#watch.hurry()
+    return leftBytes
+  }
+
+  #readBacklog(): void {
+    while (this.#backlog && !this.#isPaused) {
+      const backlog = this.#backlog
+      const step = backlog.subarray(0, BACKLOG_STEP_BYTES)
+      const readBytes = step.length - this.#assemble(step)
+      this.#backlog &&= readBytes < backlog.length ? backlog.subarray(readBytes) : undefined
+    }
+    if (this.isDisconnected) this.disconnected()
+    else if (!this.#isPaused && !this.isClosed) this.#connection.resume()
   }
 
   /** One turn could otherwise copy megabytes from each of hundreds of sockets. */
@@ -321,6 +355,7 @@ export class ClientConnection implements Session, WatchedConnection {
       handler,
       answer: null,
       isDone: false,
+      isExpensive: false,
       held: null,
       heldBytes: 0,
       receivedAt: this.#watch.lastActivity,
@@ -362,8 +397,7 @@ export class ClientConnection implements Session, WatchedConnection {
       this.#busySince = this.#options.clock.mono()
       this.#freeFrameOfWaiter()
       this.#startNext(true)
-      if (this.isDisconnected) this.disconnected()
-      else this.#resumeIfRoom()
+      this.#resumeIfRoom()
     }
   }
 
@@ -377,6 +411,8 @@ export class ClientConnection implements Session, WatchedConnection {
   #mayStart(slot: Slot): boolean {
     if (this.#suspensions > 0 || this.#mute.isOn || !this.#responses.hasRoom) return false
     if (this.#started === 0) return true
+    if (this.#started >= IN_FLIGHT_MIN && this.#slots[this.#started - IN_FLIGHT_MIN]!.isExpensive)
+      return false
     return slot.handler?.overlaps === true && this.#slots[this.#started - 1]!.handler === slot.handler
   }
 
@@ -387,13 +423,13 @@ export class ClientConnection implements Session, WatchedConnection {
       if (isPromise(answer)) {
         answer.then(
           parts => this.#finish(slot, parts),
-          error => this.#refuse(error),
+          error => this.#fail(slot, error),
         )
       } else {
         this.#finish(slot, answer)
       }
     } catch (error) {
-      this.#refuse(error)
+      this.#fail(slot, error)
     }
     const { clock, limits } = this.#options
     const now = clock.mono()
@@ -412,9 +448,21 @@ export class ClientConnection implements Session, WatchedConnection {
     this.#requests.free(bytes)
   }
 
+  #fail(slot: Slot, error: unknown): void {
+    this.#refuse(error)
+    this.#settle(slot)
+  }
+
+  #settle(slot: Slot): void {
+    this.#responses.drop(slot)
+    if (!this.#orphans?.delete(slot)) return
+    this.#release(slot)
+    if (this.#orphans.size === 0) this.#options.onSettled()
+  }
+
   #finish(slot: Slot, answer: EncodedResponse): void {
     if (this.isClosed) {
-      this.#responses.drop(slot)
+      this.#settle(slot)
       return
     }
     slot.answer = answer
@@ -430,14 +478,14 @@ export class ClientConnection implements Session, WatchedConnection {
    */
   #flush(): void {
     this.#isFlushing = false
-    if (this.isClosed || this.isDisconnected) return
+    if (this.isClosed) return
     let done = 0
     const now = this.#options.clock.mono()
     this.#busySince = now
     while (done < this.#started && this.#slots[done]!.isDone) {
       const slot = this.#slots[done++]!
       this.#options.dispatcher.note(slot.handler, now - slot.receivedAt)
-      if (slot.answer) this.#responses.add(slot.answer, slot)
+      if (slot.answer && !this.isDisconnected) this.#responses.add(slot.answer, slot)
       this.#release(slot)
     }
     if (done > 0) {
@@ -445,7 +493,7 @@ export class ClientConnection implements Session, WatchedConnection {
       this.#started -= done
     }
     if (this.#responses.send()) this.#watch.lastActivity = now
-    if (this.#isEnding && this.#slots.length === 0) {
+    if (this.#isEnding && this.#slots.length === 0 && !this.isDisconnected) {
       this.#connection.end()
       return
     }
@@ -468,6 +516,7 @@ export class ClientConnection implements Session, WatchedConnection {
   }
 
   #resumeIfRoom(): void {
+    if (this.isDisconnected) this.#clock.soon(() => this.disconnected())
     if (!this.#isPaused || this.isClosed || this.#isEnding || this.#mute.isOn) return
     if (!this.#requests.mayResume()) {
       this.#requests.waitForRoom()
@@ -476,7 +525,9 @@ export class ClientConnection implements Session, WatchedConnection {
     this.#isPaused = false
     this.#watch.resumed(this.#options.clock.mono() - this.#pausedAt)
     if (this.#requests.isWaitedFor) this.#watch.hurry()
-    this.#connection.resume()
+    // Not at once: the caller may be another connection, in the middle of a chunk in the shared slab.
+    if (this.#backlog) this.#clock.soon(() => this.#readBacklog())
+    else this.#connection.resume()
   }
 
   /** Starts waiting requests, after the client has read its responses or is no longer throttled. */
@@ -532,11 +583,13 @@ export class ClientConnection implements Session, WatchedConnection {
     if (this.isClosed || this.#isEnding) return
     this.#isEnding = true
     // Keep reading, but drop the bytes. Otherwise a disconnection by the client would go unnoticed.
-    if (this.#isPaused) this.#connection.resume()
+    if (this.#isPaused || this.#backlog) this.#connection.resume()
+    this.#backlog = undefined
     this.#mute.cancel()
     for (const slot of this.#slots.splice(this.#started)) this.#release(slot)
     this.#waiters.end()
-    if (this.#slots.length === 0) this.#connection.end()
+    if (this.isDisconnected) this.disconnected()
+    else if (this.#slots.length === 0) this.#connection.end()
   }
 
   /** Closes the connection immediately. Responses that have not been sent are dropped. */
@@ -551,7 +604,9 @@ export class ClientConnection implements Session, WatchedConnection {
    */
   disconnected(): void {
     this.isDisconnected = true
-    if (this.#suspensions === 0 || !this.#outlivesClient) this.closed()
+    if (this.#suspensions > 0 && this.#outlivesClient) return
+    const hasUnstarted = this.#started < this.#slots.length || this.#backlog !== undefined
+    if (!this.producesWithoutAcks || !hasUnstarted || this.#slots[0]?.handler?.waits) this.closed()
   }
 
   /** Releases everything that the connection holds, after the socket has been closed. */
@@ -560,7 +615,11 @@ export class ClientConnection implements Session, WatchedConnection {
     this.isClosed = true
     this.#watch.cancel()
     this.#mute.cancel()
-    for (const slot of this.#slots) this.#release(slot)
+    // A request that waits for other clients is no work, and may take minutes.
+    const running = this.#slots.slice(0, this.#started).filter(slot => !slot.isDone && !slot.handler?.waits)
+    this.#orphans = new Set(running)
+    for (const slot of this.#slots) if (!this.#orphans.has(slot)) this.#release(slot)
+    this.#backlog = undefined
     this.#slots = []
     this.#started = 0
     this.#responses.close()
@@ -570,6 +629,7 @@ export class ClientConnection implements Session, WatchedConnection {
     this.#waiters.end()
     this.#options.gate?.closed()
     this.#options.onClosed()
+    if (running.length === 0) this.#options.onSettled()
   }
 }
 

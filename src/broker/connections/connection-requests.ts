@@ -49,6 +49,10 @@ const SMALL_BYTES_MAX = 4 << 10
 
 /** The broker reads this far ahead of a request that waits, so that it notices when a client disconnects. */
 const READ_AHEAD_BYTES = 64 << 10
+/** The heap of a queued request apart from its frame, which may have only a dozen bytes. */
+const QUEUED_BYTES = 200
+/** Requests in flight that a connection keeps under pressure. An idempotent producer never has more. */
+export const IN_FLIGHT_MIN = 5
 
 /** Counts the requests of one connection and their memory. */
 export class ConnectionRequests {
@@ -71,6 +75,18 @@ export class ConnectionRequests {
     this.bytesMax = options.limits.requestBytesMax
   }
 
+  /**
+   * Returns whether a further request may join the queue. Pausing the socket is not enough, because a single
+   * chunk can hold thousands of requests, or several large ones.
+   */
+  mayBegin(bytes: number): boolean {
+    const { limits, memory, isBlocked } = this.#options
+    if (this.#count === 0) return true
+    if (this.#count >= limits.requestsMax) return false
+    if (this.#count >= IN_FLIGHT_MIN && memory.small.isExhausted) return false
+    return this.#bytes + bytes <= READ_AHEAD_BYTES || !isBlocked()
+  }
+
   /** Counts a request that has arrived completely. */
   add(bytes: number): void {
     this.#count++
@@ -83,12 +99,13 @@ export class ConnectionRequests {
     const takenBytes = this.#unfinishedBytes
     this.#unfinishedBytes = 0
     part.addComplete(bytes, takenBytes)
+    if (this.#count > IN_FLIGHT_MIN) memory.small.take(QUEUED_BYTES)
     // Otherwise a client that begins its next request in the same chunk would keep the right for ever.
     this.standBack()
   }
 
   remove(bytes: number): void {
-    this.#count--
+    if (this.#count-- > IN_FLIGHT_MIN) this.#options.memory.small.give(QUEUED_BYTES)
     this.free(bytes)
   }
 

@@ -84,6 +84,8 @@ export class Server {
   readonly #ports: number[] = []
   /** Connections that exceed a quota, and are closed after a delay. */
   readonly #held = new Set<Connection>()
+  /** The open connections, and the closed ones whose requests still run. */
+  #unsettledCount = 0
   #isClosing = false
   #whenEmpty: (() => void) | undefined
   readonly #connectionLimits: ConnectionLimits
@@ -212,7 +214,7 @@ export class Server {
       gate: this.#options.logins.gateFor(listener.name),
       listenerName: listener.name,
       advertised: announcedAddress(listener, config, connection.local),
-      onClosed: () => limiter.leave(host),
+      onSettled: () => limiter.leave(host),
     })
     return { secured: () => this.#nameUser(client, connection, listener), ...eventsOf(client) }
   }
@@ -236,7 +238,7 @@ export class Server {
       listenerName: SERVICE_LISTENER,
       advertised,
       waitMsOf,
-      onClosed() {},
+      onSettled() {},
     })
     client.admit(user)
     // A tunnel has no socket whose guard would do this.
@@ -249,7 +251,7 @@ export class Server {
 
   #serve(
     connection: Connection,
-    own: Pick<ConnectionOptions, 'gate' | 'waitMsOf' | 'listenerName' | 'advertised' | 'onClosed'>,
+    own: Pick<ConnectionOptions, 'gate' | 'waitMsOf' | 'listenerName' | 'advertised' | 'onSettled'>,
   ): ClientConnection {
     const { dispatcher, pool, clock, logger, responses, limitHits } = this.#options
     const client = new ClientConnection({
@@ -270,15 +272,16 @@ export class Server {
       limits: this.#connectionLimits,
       listenerName: own.listenerName,
       advertised: own.advertised,
-      onClosed: () => {
-        own.onClosed()
-        this.#forget(client)
+      onClosed: () => this.#forget(client),
+      onSettled: () => {
+        own.onSettled()
+        this.#options.resources.setConnectionCount(--this.#unsettledCount)
       },
       onBroken: error => this.#halt(error),
     })
     this.counters.accepted++
     this.#connections.add(client)
-    this.#options.resources.setConnectionCount(this.#connections.size)
+    this.#options.resources.setConnectionCount(++this.#unsettledCount)
     return client
   }
 
@@ -350,7 +353,6 @@ export class Server {
 
   #forget(client: ClientConnection): void {
     this.#connections.delete(client)
-    this.#options.resources.setConnectionCount(this.#connections.size)
     if (client.usage.errors.length > 0 && client.listenerName !== SERVICE_LISTENER)
       this.failedConnections.add(client.summarize())
     if (this.#connections.size === 0) this.#whenEmpty?.()

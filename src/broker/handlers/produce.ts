@@ -57,6 +57,7 @@ export const produce = handler(Produce, {
   overlaps: true,
   notes: 'Versions 0 to 2 are advertised but refused, as in Kafka.',
   handle(request, context) {
+    if (request.acks === 0) context.session.producesWithoutAcks = true
     const count = request.topicData.reduce(addBatchCount, 0)
     const topics = count > 1 ? withoutRepeats(request.topicData) : request.topicData
     if (count > STEP_BATCHES || context.bytes > STEP_BYTES) return produceInSteps(request, topics, context)
@@ -72,6 +73,7 @@ export const produce = handler(Produce, {
         return append.result
       }),
     }))
+    if (budget?.hasDeferred) context.holder.isExpensive = true
     const throttleTimeMs = context.broker.throttle.produced(context, context.bytes)
     const answer = () =>
       request.acks === 0 ? closeIfRefused(responses) : answerWith(responses, throttleTimeMs, context)
@@ -123,6 +125,7 @@ async function produceInSteps(
   const budget = newBudget(request, context)
   const responses: ProduceTopicResult[] = []
   const pending: Promise<void>[] = []
+  context.holder.isExpensive = true
   let resume: (() => void) | undefined
   ref?.retain()
   try {

@@ -42,6 +42,10 @@ export class ProduceBudget {
     return this.#client?.isClosed === true || this.#client?.isDisconnected === true
   }
 
+  get hasDeferred(): boolean {
+    return this.#deferred !== undefined
+  }
+
   /** Throws if nothing is left for another batch. */
   requireLeft({ outputBytesMax }: InflateLimits): void {
     const allowed = LARGEST_BATCHES * outputBytesMax + WORK_PER_REQUEST_BYTE * this.requestBytes
