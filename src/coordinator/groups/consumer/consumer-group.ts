@@ -309,6 +309,14 @@ export class ConsumerGroup extends HeartbeatGroup<ConsumerMetadata> {
     return metadata.classicMemberMetadata?.sessionTimeoutMs ?? this.settings.sessionTimeoutMs
   }
 
+  /** A target may be computed before an expression is matched with the rights of a new member. */
+  protected override isFree(member: Consumer, topicId: string, partition: number): boolean {
+    const { subscribedTopicRegex, instanceId } = member.metadata
+    const regex = this.#subscriptions.regexes.get(subscribedTopicRegex ?? '')
+    if (regex?.hides(this.world.topics.findTopicName(topicId) ?? '', instanceId ?? member.id)) return false
+    return super.isFree(member, topicId, partition)
+  }
+
   protected override wants({ metadata }: Consumer, topicId: string): boolean {
     return this.#subscriptions.includes(metadata, this.world.topics.findTopicName(topicId) ?? '')
   }

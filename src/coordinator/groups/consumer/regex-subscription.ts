@@ -66,6 +66,14 @@ export class RegexSubscription {
     return this.#scan !== undefined
   }
 
+  /** Returns whether a topic is only in `topics` because no scan has applied this member's rights yet. */
+  hides(topic: string, member: string): boolean {
+    const name = this.#members.get(member)
+    const isCurrent = this.#revision !== undefined && !this.#scan
+    if (isCurrent || name === undefined || !this.topics.has(topic)) return false
+    return !this.#viewers.get(name)!.viewer.maySee(topic)
+  }
+
   /** Returns whether the rights of a member are known. After the group was restored, they are not. */
   knows(member: string): boolean {
     return this.#members.has(member)
