@@ -1,5 +1,6 @@
 /** Limits the number of partitions in one request. */
 import { LimitError } from '../protocol/errors.ts'
+import type { BrokerContext } from './context.ts'
 import type { SettingsReader } from './settings/broker-settings.ts'
 
 /**
@@ -11,4 +12,25 @@ export function requireFewPartitions(count: number, settings: SettingsReader): v
   if (count <= max) return
   const text = `${count} partitions in one request, ${max} are allowed`
   throw new LimitError('loggerhead.request.partitions.max', 'INVALID_REQUEST', text)
+}
+
+/** Kafka accepts this many new partitions in one request, so clients may rely on it. */
+const KAFKA_NEW_PARTITIONS_MAX = 10_000
+
+/**
+ * Returns the error for a request that adds more partitions than the whole cluster could hold. `counts` has
+ * the number for each topic. Four bytes ask for thousands of partitions, and the controller plans them all,
+ * even if it then refuses or only validates them.
+ */
+export function checkNewPartitions(
+  counts: readonly number[],
+  { config, cluster }: BrokerContext,
+): LimitError | undefined {
+  const perBroker = config.value('loggerhead.partitions.max')
+  const max = Math.max(KAFKA_NEW_PARTITIONS_MAX, perBroker * Math.max(1, cluster.metadata.brokers.size))
+  // The controller refuses the other counts before it plans anything.
+  const total = counts.filter(count => count > 0 && count <= perBroker).reduce((sum, count) => sum + count, 0)
+  if (total <= max) return undefined
+  const text = `the request adds ${total} partitions, and a broker holds at most ${perBroker} (loggerhead.partitions.max)`
+  return new LimitError('loggerhead.partitions.max', 'POLICY_VIOLATION', text)
 }

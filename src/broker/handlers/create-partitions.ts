@@ -9,6 +9,7 @@ import {
   type CreatePartitionsTopicResult,
 } from '../../protocol/messages/create-partitions.ts'
 import type { RequestContext } from '../context.ts'
+import { checkNewPartitions } from '../partition-count.ts'
 import { handler } from '../requests/handler.ts'
 import { budgetOf } from '../requests/metered-request.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
@@ -19,6 +20,12 @@ export const createPartitions = handler(CreatePartitions, {
   notes:
     'The number of partitions of __consumer_offsets is fixed, because groups are assigned to them by hash.',
   async handle(request, context) {
+    const { metadata } = context.broker.cluster
+    const added = request.topics.map(
+      ({ name, count }) => count - (metadata.findTopic(name)?.partitions.length ?? count),
+    )
+    const excess = checkNewPartitions(added, context.broker)
+    if (excess) return { results: request.topics.map(({ name }) => refuse(name, excess, context)) }
     const counts = new Map<string, number>()
     for (const { name } of request.topics) counts.set(name, (counts.get(name) ?? 0) + 1)
     const charge = context.broker.throttle.mutations(context, context.version >= STRICT_SINCE)

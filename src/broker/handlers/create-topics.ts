@@ -19,9 +19,10 @@ import {
 import { Operation } from '../../security/acl.ts'
 import { ownerOf } from '../../security/authorizer.ts'
 import type { RequestContext } from '../context.ts'
+import { checkNewPartitions } from '../partition-count.ts'
 import { isAllowedOnTopic } from '../requests/access.ts'
 import { handler } from '../requests/handler.ts'
-import { describeTopic } from '../settings/describe.ts'
+import { type DescribedConfig, describeTopic } from '../settings/describe.ts'
 import type { WantedTopic } from '../topic-creation.ts'
 
 export const createTopics = handler(CreateTopics, {
@@ -46,6 +47,14 @@ export const createTopics = handler(CreateTopics, {
     }
     const single = request.topics.filter(topic => !repeated.has(topic.name))
     const wanted = single.filter(topic => !isReserved(topic))
+    const excess = checkNewPartitions(
+      wanted.map(topic => newPartitionsOf(topic, context)),
+      context.broker,
+    )
+    if (excess) {
+      limitHits.noteError(excess)
+      return { topics: request.topics.map(({ name }) => refused(name, excess)) }
+    }
     const charge = throttle.mutations(context, context.version >= STRICT_SINCE)
     const owner = ownerOf(context.session.user)
     const created = await topicCreation.create(
@@ -53,11 +62,12 @@ export const createTopics = handler(CreateTopics, {
       request.validateOnly,
       charge.take,
     )
+    const defaults = describeTopic(context.broker.settings, new Map())
     const results = wanted.map((topic, index) => {
       const outcome = created[index]!
       limitHits.noteError(outcome)
       if (outcome instanceof KafkaError) return refused(topic.name, outcome)
-      return accepted(topic, outcome, context)
+      return accepted(topic, outcome, defaults, context)
     })
     for (const { name } of single.filter(isReserved))
       results.push(
@@ -83,6 +93,14 @@ function repeatedNames(topics: readonly CreatableTopic[]): Set<string> {
   return repeated
 }
 
+function newPartitionsOf(
+  { name, numPartitions, assignments }: CreatableTopic,
+  { broker }: RequestContext,
+): number {
+  if (broker.cluster.metadata.findTopic(name)) return 0
+  return assignments.length || (numPartitions === -1 ? broker.config.value('num.partitions') : numPartitions)
+}
+
 function wantedOf(topic: CreatableTopic): WantedTopic {
   return {
     name: topic.name,
@@ -100,6 +118,7 @@ function refused(name: string, error: KafkaError): CreatableTopicResult {
 function accepted(
   topic: CreatableTopic,
   { topicId, partitions }: TopicImage,
+  defaults: readonly DescribedConfig[],
   context: RequestContext,
 ): CreatableTopicResult {
   if (!isAllowedOnTopic(context, Operation.DESCRIBE_CONFIGS, topic.name)) {
@@ -121,14 +140,6 @@ function accepted(
     errorMessage: null,
     numPartitions: partitions.length,
     replicationFactor: nodesOf(partitions[0]!).length,
-    configs: describeTopic(context.broker.settings, overrides).map(
-      ({ name, value, readOnly, configSource, isSensitive }) => ({
-        name,
-        value,
-        readOnly,
-        configSource,
-        isSensitive,
-      }),
-    ),
+    configs: describeTopic(context.broker.settings, overrides, defaults),
   }
 }

@@ -438,3 +438,25 @@ test('all partitions of a topic must have the same number of replicas', () =>
     expect(await extend([3])).toBe(INVALID_REPLICA_ASSIGNMENT)
     expect(await extend([3, 1])).toBe(NONE)
   }))
+
+test('one request cannot make the controller plan more partitions than the cluster could hold', async () => {
+  const { client } = await startLiveBroker()
+  const options = { timeoutMs: 1_000, validateOnly: true }
+  const create = async (...counts: number[]) => {
+    const shape = { replicationFactor: 1, assignments: [], configs: [] }
+    const topics = counts.map((numPartitions, i) => ({ name: `t${i}`, numPartitions, ...shape }))
+    const response = await client.request(CreateTopics, 7, { topics, ...options })
+    return response.topics.map(({ errorCode }) => errorCode)
+  }
+  const { NONE, POLICY_VIOLATION, TOPIC_ALREADY_EXISTS } = ErrorCode
+  expect(await create(5_000, 5_000)).toEqual([NONE, NONE])
+  expect(await create(5_000, 5_001, -9_000)).toEqual(Array(3).fill(POLICY_VIOLATION))
+  expect(await create(2 ** 31 - 1, 1)).toEqual([POLICY_VIOLATION, NONE])
+
+  await createTopic(client, 't0')
+  await createTopic(client, 't1')
+  expect(await create(6_000, 6_000, 1)).toEqual([TOPIC_ALREADY_EXISTS, TOPIC_ALREADY_EXISTS, NONE])
+  const topics = ['t0', 't1'].map(name => ({ name, count: 5_002, assignments: null }))
+  const { results } = await client.request(CreatePartitions, 3, { topics, ...options })
+  expect(results.map(({ errorCode }) => errorCode)).toEqual([POLICY_VIOLATION, POLICY_VIOLATION])
+})

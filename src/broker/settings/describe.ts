@@ -67,9 +67,16 @@ export function describeAllBrokers(settings: SettingsInForce): DescribedConfig[]
   })
 }
 
-export function describeTopic(settings: SettingsInForce, overrides: TopicOverrides): DescribedConfig[] {
+/** `defaults` is the result for no overrides. A caller with many topics passes it, so they share its rows. */
+export function describeTopic(
+  settings: SettingsInForce,
+  overrides: TopicOverrides,
+  defaults: readonly DescribedConfig[] = [],
+): DescribedConfig[] {
   const beyondKafka = [...overrides.keys()].filter(name => isSchemaSetting(name) || isSourceSetting(name))
-  return [...Object.keys(topicSettings), ...beyondKafka].map(name => {
+  return [...Object.keys(topicSettings), ...beyondKafka].map((name, index) => {
+    const shared = defaults[index]
+    if (shared && !overrides.has(name)) return shared
     const topic = findTopicSetting(name)!
     const fallback = topicDefaultText(settings, topic)
     const inherited = topic.broker === null ? [] : brokerSynonyms(settings, topic.broker)
