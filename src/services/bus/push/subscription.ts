@@ -87,7 +87,10 @@ export class Subscription {
       )
     const starts = await withClient(this.#host, principal, client => startsOf(client, spec, old))
     const secret = old?.secret ?? newSecret(this.#host.random)
+    const lack = this.runner?.findLack()
     await this.#define({ ...old, spec, principal, starts, secret })
+    // The new definition has all its rights. A pause for any other reason still stands.
+    if (lack && this.runner?.ledger.paused === lack) await this.resume(principal)
     return { ...this.view(), ...(!old && { secret }) }
   }
 
@@ -113,8 +116,11 @@ export class Subscription {
   resume(principal: Principal): Promise<SubscriptionView> {
     const runner = this.#requireFor(principal)
     const lack = runner.findLack()
-    if (lack)
-      throw refusal(409, 'USER_LACKS_RIGHTS', `${lack}: change that, or PUT the subscription as another user`)
+    if (lack) {
+      const remedy =
+        'to deliver with your own rights, PUT it again (loggerhead subscription create --replace)'
+      throw refusal(409, 'USER_LACKS_RIGHTS', `${lack}: ${remedy}`)
+    }
     runner.ledger.paused = null
     runner.delivery.breaker.nextAt = 0
     return this.#confirm(runner)

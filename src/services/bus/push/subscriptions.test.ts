@@ -301,6 +301,29 @@ test('has the rights of its user, lends them to nobody, and pauses without them'
     { users },
   ))
 
+test.each([
+  ['its user was deleted', 'active'],
+  ['somebody asked for it', 'paused'],
+])('a subscription that paused because %s is %s after another user takes it over', (_, state) =>
+  PushScene.play(
+    async scene => {
+      const { bus, cluster } = scene
+      scene.caller = bus.as('bob')
+      await scene.put()
+      if (state === 'paused') await scene.post('pause')
+      scene.caller = bus
+      await deleteUser(cluster.client, (await listUsers(cluster.client)).find(({ name }) => name === 'bob')!)
+      await scene.publish('waits', { thenMs: 2_500 })
+      const refused = await scene.post('resume')
+      await scene.put()
+      await cluster.pause(2_500)
+      expect(await scene.status()).toMatchObject({ state, delivered: state === 'active' ? 1 : 0 })
+      expect(refused.json.message).toContain('loggerhead subscription create --replace')
+    },
+    { users },
+  ),
+)
+
 test('the next user of a subscription gets no waiting event of a topic that it may not read', () =>
   PushScene.play(
     async scene => {
