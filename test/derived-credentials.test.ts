@@ -101,7 +101,9 @@ test('without a quorum a user can log in, and is told that a logout has failed',
     const { token } = await console.sending({}).call('POST /login', ANN)
     const holder = console.sending({ authorization: `Bearer ${token}` })
     expect((await holder.fetch('GET /session')).status).toBe(200)
-    expect((await holder.fetch('POST /logout')).status).toBeGreaterThan(500)
+    const { status, body } = await holder.fetch('POST /logout')
+    expect(status).toBeGreaterThan(500)
+    expect(String(body)).toContain('the token may still be valid: log out again')
   }))
 
 const deletions = {

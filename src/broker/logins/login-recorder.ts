@@ -62,7 +62,14 @@ export function openSignedLogins(
         const text = `other brokers do not accept the login tokens of this one yet: ${error}`
         logger.limited('login-key', { event: 'login-key-unpublished' }, text)
       }),
-    revoke: (account, logout) => record({ account, logout }, LOGOUT_MS),
+    revoke: (account, logout) =>
+      record({ account, logout }, LOGOUT_MS).catch(error => {
+        if (errorCodeOf(error) !== ErrorCode.REQUEST_TIMED_OUT) throw error
+        throw new KafkaError(
+          'REQUEST_TIMED_OUT',
+          'no controller responds, so the token may still be valid: log out again when the cluster is healthy',
+        )
+      }),
   })
 }
 

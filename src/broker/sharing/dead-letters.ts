@@ -160,8 +160,11 @@ export class DeadLetters {
     const { metadata } = this.#options.cluster
     const asking = askingOf(this.#options, runAs)
     const fail = (problem: string) =>
-      refuse(`the user ${runAs.user} ${problem}: change that, or set ${DEAD_LETTER_TOPIC} as another user`)
-    if (metadata.credentials.isDeleted(runAs)) fail('was deleted')
+      refuse(
+        `the user ${runAs.user} ${problem}: grant that right, or set ${DEAD_LETTER_TOPIC} as another user`,
+      )
+    if (metadata.credentials.isDeleted(runAs))
+      refuse(`the user ${runAs.user} was deleted: set ${DEAD_LETTER_TOPIC} again to use your own rights`)
     const rights = [
       [copies ? 'READ' : 'DESCRIBE', partition.topic],
       ['WRITE', deadLetterTopic],
