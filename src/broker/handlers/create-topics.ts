@@ -28,6 +28,7 @@ import type { WantedTopic } from '../topic-creation.ts'
 export const createTopics = handler(CreateTopics, {
   versions: [2, 7],
   isForController: true,
+  impliedEntries: ({ topics }) => topics.length * ENTRIES_PER_TOPIC,
   async handle(request, context) {
     const topicsMax = context.broker.config.value('loggerhead.topics.max')
     if (request.topics.length > topicsMax) {
@@ -79,6 +80,9 @@ export const createTopics = handler(CreateTopics, {
     return { topics: results, throttleTimeMs: charge.settle() }
   },
 })
+
+/** A topic waits in the controller's queue, and its result lists all its settings. */
+const ENTRIES_PER_TOPIC = 8
 
 /** The first version of CreateTopics whose clients know THROTTLING_QUOTA_EXCEEDED (KIP-599). */
 const STRICT_SINCE = 6

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import {
   createTopic,
   fetchOnce,
@@ -23,6 +23,7 @@ import { ListOffsets } from '../../protocol/messages/list-offsets.ts'
 import { Metadata } from '../../protocol/messages/metadata.ts'
 import { ZERO_UUID } from '../../protocol/schema.ts'
 import { startBroker } from '../broker.ts'
+import { WorkingMemory } from '../requests/working-memory.ts'
 import { loadConfig } from '../settings/load.ts'
 
 test('a created topic can be used at once', async () => {
@@ -459,4 +460,15 @@ test('one request cannot make the controller plan more partitions than the clust
   const topics = ['t0', 't1'].map(name => ({ name, count: 5_002, assignments: null }))
   const { results } = await client.request(CreatePartitions, 3, { topics, ...options })
   expect(results.map(({ errorCode }) => errorCode)).toEqual([POLICY_VIOLATION, POLICY_VIOLATION])
+})
+
+test('a request reserves the memory that its topics take in the queue of the controller', async () => {
+  const { client } = await startLiveBroker()
+  const tryTake = vi.spyOn(WorkingMemory.prototype, 'tryTake')
+  onTestFinished(() => tryTake.mockRestore())
+  const shape = { numPartitions: 1, replicationFactor: 1, assignments: [], configs: [] }
+  const topics = Array.from({ length: 300 }, (_, i) => ({ name: `t${i}`, ...shape }))
+  await client.request(CreateTopics, 7, { topics, validateOnly: true })
+  // A topic in that queue was measured at about 3 KiB.
+  expect(tryTake.mock.calls[0]?.[0] ?? 0).toBeGreaterThan(topics.length * 3_072)
 })
