@@ -6,7 +6,8 @@
  * Invariants:
  * - A feed never waits for a stream. One that falls out of the window reads for itself.
  * - It reads as that user, whose quota pays for each stream.
- * - It ends on any error, and when the topic changes. Its streams then look at the topic again.
+ * - It ends on any error, when the topic changes, and at an event that is too large for its window. Its
+ *   streams then look at the topic again, and catch up within the server's memory.
  */
 import { nextTurn, pause, type Timer } from '../../../base/clock.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
@@ -86,6 +87,8 @@ export class Feed {
     this.#reader = new RunReader(this.#client, topic, from)
     this.#watch()
     for await (const run of this.#reader.runs(host.turnBudget)) {
+      // The window always keeps its newest chunk, and a batch of a few kilobytes can hold a huge event.
+      if (run.bytes > 2 * RUN_BYTES && sizeOf(run) > this.#options.windowBytes()) return
       this.#pending.push(run)
       this.#pendingBytes += sizeOf(run)
       this.#publishing ??= this.#publish()

@@ -124,6 +124,24 @@ describe('a stream', () => {
       expect([stream.data().slice(0, 2), next.notices('gap')]).toEqual([[1, 2], [{ reason: 'recreated' }]])
     }))
 
+  test('reads an event for itself if it is too large for the window that streams share', () =>
+    BusScene.play(async scene => {
+      const { cluster, console } = scene
+      await console.createTopic('t')
+      const stream = await follow(scene)
+      // JSON needs six characters for each of these.
+      const texts = ['before', '\x01'.repeat(800_000), 'after']
+      const headers = [{ key: Buffer.from('content-type'), value: Buffer.from('text/plain') }]
+      await cluster.client.refresh(['t'])
+      const producer = new Producer(cluster.client)
+      for (const text of texts)
+        await producer.send('t', { key: null, value: Buffer.from(text), headers, timestamp: 0, partition: 0 })
+      await producer.flush()
+      await cluster.until(() => parseId(stream.lastId())!.offsets[0] === texts.length)
+      expect(stream.data()).toEqual(texts)
+      expect(await metric(scene, 'stream_catch_ups_total')).toBe(1)
+    }))
+
   test('shares one read with the others, and falls back to its own position if its client is slow', () =>
     BusScene.play(async scene => {
       const { cluster, console } = scene
