@@ -1,6 +1,7 @@
 import { expect, test, vi } from 'vitest'
 import { batchOfHeaders } from '../../test/support/dense-batches.ts'
 import { ManualClock } from '../../test/support/manual-clock.ts'
+import { Compression, compress } from './compression.ts'
 import { Inflater } from './inflater.ts'
 
 test('only two large outputs are in use at a time, and small ones pass them', async () => {
@@ -15,4 +16,17 @@ test('only two large outputs are in use at a time, and small ones pass them', as
   gate.resolve()
   await all
   expect(use).toHaveBeenCalledTimes(20)
+})
+
+test('the large outputs of one flow do not wait for the backlog of another', async () => {
+  const inflater = new Inflater(new ManualClock())
+  const bytes = compress(Compression.gzip, Buffer.alloc(300_000))
+  const order: string[] = []
+  const inflate = (flow: string) =>
+    inflater.inflate(Compression.gzip, bytes, () => order.push(flow), inflater.limits, {
+      flow,
+      requireLeft() {},
+    })
+  await Promise.all([...Array<string>(40).fill('flood'), 'other'].map(inflate))
+  expect(order.indexOf('other')).toBeLessThan(30)
 })

@@ -7,7 +7,7 @@
  * - At most `LARGE_OUTPUTS_MAX` large outputs are in use at a time. Small ones never wait for them.
  */
 import { type Clock, nextTurn } from '../base/clock.ts'
-import { Semaphore } from '../base/semaphore.ts'
+import { FairQueue } from '../base/collections/fair-queue.ts'
 import { TurnQueue } from '../base/turn-queue.ts'
 import {
   Compression,
@@ -28,12 +28,21 @@ export const TRIVIAL_BATCH_BYTES = 16 << 10
 /** Number of records in one step of a walk that hashes or copies each of them. */
 export const COSTLY_STEP_RECORDS = 2_048
 
+/** The request for which something is inflated. */
+export interface InflateBudget {
+  /** Flows take turns for large outputs, so one client's backlog does not hold up the others. */
+  readonly flow: string
+  /** May throw to cancel the work after it has waited. */
+  requireLeft(limits: InflateLimits): void
+}
+
 export class Inflater {
   /** The limits for new input. Stored batches are read with `storedLimits` of them. */
   readonly limits: InflateLimits
   readonly #clock: Clock
   readonly #turns: TurnQueue
-  readonly #large = new Semaphore(LARGE_OUTPUTS_MAX)
+  readonly #waitingForLarge = new FairQueue<() => void>()
+  #largeOutputs = 0
 
   constructor(clock: Clock, limits = INFLATE_LIMITS) {
     this.limits = limits
@@ -43,23 +52,28 @@ export class Inflater {
 
   /**
    * Passes the decompressed bytes to `use`. They count as in use until it settles, so it must not wait for
-   * another call of this inflater. `bytes` must not change meanwhile. `requireWanted` may throw to cancel the
-   * work after it has waited.
+   * another call of this inflater. `bytes` must not change meanwhile.
    */
   async inflate<T>(
     codec: number,
     bytes: Buffer,
     use: (output: Buffer) => T | Promise<T>,
     limits = this.limits,
-    requireWanted?: () => void,
+    budget?: InflateBudget,
   ): Promise<T> {
     await this.#turns.wait()
     const small = codec === Compression.none ? bytes : decompressIfSmall(codec, bytes, limits)
     if (small) return use(small)
-    return this.#large.run(async () => {
-      requireWanted?.()
-      return use(await decompressAside(codec, bytes, limits))
-    })
+    if (this.#largeOutputs < LARGE_OUTPUTS_MAX) this.#largeOutputs++
+    else await new Promise<void>(resolve => this.#waitingForLarge.push(budget?.flow ?? '', resolve))
+    try {
+      budget?.requireLeft(limits)
+      return await use(await decompressAside(codec, bytes, limits))
+    } finally {
+      const next = this.#waitingForLarge.shift()
+      if (next) next()
+      else this.#largeOutputs--
+    }
   }
 
   /** Does the same as `inflate` for the stored batch at a position. */

@@ -88,7 +88,7 @@ export const produce = handler(Produce, {
 
 function newBudget({ acks }: RequestOf<typeof Produce>, { bytes, session }: RequestContext): ProduceBudget {
   // A producer with acks=0 may disconnect as soon as it has sent. Others send again what was not answered.
-  return new ProduceBudget(bytes, acks === 0 ? undefined : session)
+  return new ProduceBudget(bytes, session, acks === 0)
 }
 
 function isUncompressed(records: Buffer | null | undefined): boolean {

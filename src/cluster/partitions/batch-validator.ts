@@ -224,7 +224,7 @@ async function validateInSteps(
     return accept(batch, records, rules)
   }
   try {
-    return await inflater.inflate(codecOf(batch, 0), sent, check, limits, () => budget?.requireLeft(limits))
+    return await inflater.inflate(codecOf(batch, 0), sent, check, limits, budget)
   } finally {
     // The stack of an error refers to the walk, and may be kept until the response is sent.
     walk.close()

@@ -21,6 +21,8 @@ export function workOf(inflatedBytes: number, recordsAndHeaders: number): number
 }
 
 interface Client {
+  readonly user?: string
+  readonly clientHost?: string
   readonly isClosed: boolean
   readonly isDisconnected?: boolean
 }
@@ -29,16 +31,23 @@ export class ProduceBudget {
   readonly requestBytes: number
   spent = 0
   readonly #client: Client | undefined
+  readonly #outlivesClient: boolean
   #deferred: Semaphore | undefined
   #refusal: KafkaError | undefined
 
-  /** The budget ends when `client` disconnects, so that nobody can leave a backlog behind. */
-  constructor(requestBytes: number, client?: Client) {
+  /** The budget ends when `client` disconnects, unless it `outlivesClient`. */
+  constructor(requestBytes: number, client?: Client, outlivesClient = false) {
+    this.#outlivesClient = outlivesClient
     this.#client = client
     this.requestBytes = requestBytes
   }
 
+  get flow(): string {
+    return `${this.#client?.clientHost} ${this.#client?.user}`
+  }
+
   get isAbandoned(): boolean {
+    if (this.#outlivesClient) return false
     return this.#client?.isClosed === true || this.#client?.isDisconnected === true
   }
 
