@@ -7,7 +7,7 @@ test.each([0, 100, 5_000, 100_000, 3_000_000])(
   'a forwarded request of %d bytes arrives as it was sent',
   size => {
     const frame = Buffer.alloc(size, 'request')
-    const client = { user: 'alice', clientHost: '::1', clientPort: 2, listenerName: 'A' }
+    const client = { user: 'alice', userId: 'id', clientHost: '::1', clientPort: 2, listenerName: 'A' }
     const request = { id: 1, ...client, frame, clockId: 3, deadline: 4, method: 5 }
     const sent = Buffer.concat(encodeMessage(FrameKind.REQUEST, ForwardedRequest, request))
     expect(decodeFrom(openFrame(sent.subarray(4)).reader, ForwardedRequest, 0)).toEqual(request)
