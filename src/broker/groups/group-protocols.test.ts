@@ -263,20 +263,22 @@ test('librdkafka gets an interval that covers two round trips, because its heart
     expect(await intervalFor('librdkafka')).toBeGreaterThan(4 * SLOW_LINK.delayMs)
   }, SETTINGS))
 
-test('large groups are not described while responses take far more memory than they may', () =>
+test('the description of a large group waits, and that of a small one does not, while responses take far more memory than they may', () =>
   SimulatedCluster.play(async cluster => {
     await consumer(cluster, {
-      subscribedTopicNames: Array.from({ length: 2_000 }, (_, i) => `${i}`.padEnd(99)),
+      subscribedTopicNames: Array.from({ length: 2_000 }, (_, i) => `${i}`.padEnd(199)),
     })
     await consumer(cluster, { groupId: 'small' })
-    const { responses } = cluster.brokers.get(await cluster.client.findCoordinator('g'))!.context
-    const errors = async () => {
-      const request = { groupIds: ['g', 'small'], includeAuthorizedOperations: false }
-      return (await ask(cluster, ConsumerGroupDescribe, request)).groups.map(one => errorName(one.errorCode))
+    const { responses, resources } = cluster.brokers.get(await cluster.client.findCoordinator('g'))!.context
+    const errorOf = async (groupId: string) => {
+      const request = { groupIds: [groupId], includeAuthorizedOperations: false }
+      return errorName((await ask(cluster, ConsumerGroupDescribe, request)).groups[0]!.errorCode)
     }
     responses.add(5 * responses.bytesMax)
-    expect(await errors()).toEqual(['COORDINATOR_LOAD_IN_PROGRESS', 'NONE'])
+    expect(await errorOf('small')).toBe('NONE')
+    const large = errorOf('g')
+    await cluster.until(() => resources.serving.waitingCount === 1)
     responses.add(-5 * responses.bytesMax)
-    expect(await errors()).toEqual(['NONE', 'NONE'])
+    expect(await large).toBe('NONE')
     await cluster.until(() => responses.bytes === 0)
   }, SETTINGS))
