@@ -23,3 +23,16 @@ test('a new member gets no topic that it may not see while its expression is mat
   await script.run('advance 5000', 'beat a b', 'beat a b', 'beat a b')
   expect(script.members.get('b')!.told).toEqual([expect.stringMatching(/^ut/)])
 })
+
+test('a static member does not inherit a topic that it may not see', async () => {
+  const script = new CoordinatorScript()
+  for (let i = 0; i < 300; i++) script.topics.set(`other${i}`, 1)
+  await script.run('topic us 2', 'topic ut 2', 'consumer a regex=u.* instance=i', 'leave a static')
+  script.clock.msPerReading = 1
+  const during = await script.run('consumer b regex=u.* instance=i hidden=us', 'beat b')
+  expect(during.join('\n')).not.toMatch(/^b: .*us/m)
+  script.clock.msPerReading = 0
+  await script.run('advance 5000', 'beat b', 'beat b')
+  expect(script.members.get('b')!.told).toEqual(['ut0', 'ut1'])
+  expect((await script.run('describe')).join()).toContain('Stable')
+})

@@ -142,6 +142,8 @@ export class ConsumerGroup extends HeartbeatGroup<ConsumerMetadata> {
     // A new coordinator has the topics of an expression, but needs the rights of its members to follow them.
     const name = member.metadata.instanceId ?? memberId
     if (regex && (source !== null || !regex.knows(name))) regex.addMember(name, client.viewer(), pattern)
+    // A static member inherits the partitions of its predecessor, who may have had other rights.
+    if (regex && memberEpoch === JOIN_EPOCH) this.withhold(member, topicId => this.#hides(member, topicId))
     const hasChanged = this.progress(member, heartbeat)
     const hasSubscription = subscribedTopicNames !== null || request.subscribedTopicRegex !== null
     const isComplete = request.rebalanceTimeoutMs !== -1 && hasSubscription && topicPartitions !== null
@@ -311,14 +313,16 @@ export class ConsumerGroup extends HeartbeatGroup<ConsumerMetadata> {
 
   /** A target may be computed before an expression is matched with the rights of a new member. */
   protected override isFree(member: Consumer, topicId: string, partition: number): boolean {
-    const { subscribedTopicRegex, instanceId } = member.metadata
-    const regex = this.#subscriptions.regexes.get(subscribedTopicRegex ?? '')
-    if (regex?.hides(this.world.topics.findTopicName(topicId) ?? '', instanceId ?? member.id)) return false
-    return super.isFree(member, topicId, partition)
+    return !this.#hides(member, topicId) && super.isFree(member, topicId, partition)
   }
 
   protected override wants({ metadata }: Consumer, topicId: string): boolean {
     return this.#subscriptions.includes(metadata, this.world.topics.findTopicName(topicId) ?? '')
+  }
+
+  #hides({ id, metadata }: Consumer, topicId: string): boolean {
+    const regex = this.#subscriptions.regexes.get(metadata.subscribedTopicRegex ?? '')
+    return regex?.hides(this.world.topics.findTopicName(topicId) ?? '', metadata.instanceId ?? id) === true
   }
 
   #compile(source: string): LinearPattern {

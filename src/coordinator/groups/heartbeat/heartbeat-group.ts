@@ -414,6 +414,14 @@ export abstract class HeartbeatGroup<M extends MemberMetadata = MemberMetadata> 
     return member
   }
 
+  /** Takes items from a joining member, which owns none yet. It gets them back once `isFree` allows that. */
+  protected withhold(member: Member<M>, isWithheld: (key: string) => boolean): void {
+    const { current } = member
+    const assigned = new Map(current.assigned.entries().filter(([key]) => !isWithheld(key)))
+    if (assigned.size < current.assigned.size)
+      this.#setCurrent(member, { ...current, state: 'unreleased', assigned, revoking: NO_ITEMS })
+  }
+
   /** Moves the group and then the member as far as they can go. Returns whether its items have changed. */
   protected progress(member: Member<M>, { memberEpoch, owned }: Heartbeat<M>): boolean {
     this.extendSession(member)
