@@ -206,3 +206,29 @@ test('during an attack the right password gets 429 too, while tokens and authent
     expect(await statusesOf(scene, tokens)).toEqual([200, 200])
     expect([...(await Promise.all(guesses)), await send(ANN.password)]).toEqual([401, 401, 401, 200])
   }))
+
+test('a password and its tokens stop counting when no listener offers a mechanism that the user has', () =>
+  BusScene.play(
+    async scene => {
+      const { cluster, console } = scene
+      const tokens = await logIn(scene)
+      expect(await statusesOf(scene, tokens)).toEqual([200, 200])
+      await deleteUser(cluster.client, { name: 'ann', mechanisms: [1] })
+      await expect(listUsers(kafkaClient(scene, ANN))).rejects.toThrow('invalid credentials')
+      const user = { name: 'eve', password: 'a way back in' }
+      const responses = [
+        await console.as('ann').fetch('POST /users', user),
+        await console.sending({}).fetch('POST /login', ANN),
+        await scene.as('ann').fetch('GET /events/v1/mirrors'),
+        await cluster
+          .portOf(1)
+          .fetch('POST /v3/auth/user/add', JSON.stringify(user), { authorization: basicLogin('ann') }),
+      ]
+      expect(responses.map(({ status }) => status)).toEqual([403, 403, 403, 403])
+      expect(await statusesOf(scene, tokens)).toEqual([401, 403])
+    },
+    {
+      users: { ann: [] },
+      settings: { 'sasl.enabled.mechanisms': 'SCRAM-SHA-256', 'super.users': 'User:ann;User:ANONYMOUS' },
+    },
+  ))

@@ -9,7 +9,7 @@ import { HttpError, type HttpRequest } from '../base/http/http.ts'
 import { CERTIFICATE_SUBJECT } from '../base/rpc.ts'
 import type { Broker } from '../broker/broker.ts'
 import { ANONYMOUS, type BrokerContext } from '../broker/context.ts'
-import { admissionOf, userOfCertificate } from '../broker/logins/admission.ts'
+import { admissionOf, admitsStoredUser, userOfCertificate } from '../broker/logins/admission.ts'
 import { CLUSTER_NAME, Operation, ResourceType } from '../security/acl.ts'
 import type { ScramCredential } from '../security/credentials.ts'
 import { TooManyLoginsError } from '../security/login-throttle.ts'
@@ -54,6 +54,13 @@ export async function requirePassword(
   throw new HttpError(json(401, { error: 'the name or the password is wrong' }, CHALLENGE))
 }
 
+/** Throws an `HttpError` with status 403. Check the password first, or strangers learn which users exist. */
+export function requireAdmittedUser(user: string, host: string, context: Authenticator['context']): void {
+  if (admitsStoredUser(admissionOf(host, context), user, context.cluster.metadata.credentials)) return
+  const error = `${user} has no password for any of sasl.enabled.mechanisms: ask an administrator to set one`
+  throw new HttpError(json(403, { error }))
+}
+
 /** Returns the name and password that a client has sent. Throws an `HttpError` with status 401. */
 function requireBasic({ header }: Credentials): { user: string; password: string } {
   const login = readBasic(header('authorization'))
@@ -93,6 +100,7 @@ export async function authenticateAsListener(
     const configured = await jaas.find(login.user, withPasswords)
     await requirePassword({ ...login, configured }, request, context)
     if (configured) return { user: login.user, host, proof: 'jaas' }
+    requireAdmittedUser(login.user, host, context)
     const userId = context.cluster.metadata.credentials.idOf(login.user) ?? ''
     return { user: login.user, userId, host, proof: 'password' }
   }

@@ -9,7 +9,7 @@
  */
 import { HttpError } from '../base/http/http.ts'
 import { ANONYMOUS, type BrokerContext } from '../broker/context.ts'
-import { admissionOf } from '../broker/logins/admission.ts'
+import { admissionOf, admitsStoredUser } from '../broker/logins/admission.ts'
 import type { Principal } from '../security/authorizer.ts'
 import { findCredential } from '../security/password-logins.ts'
 import { readLogin } from '../security/signed-login.ts'
@@ -19,6 +19,7 @@ import {
   type Authenticator,
   authenticateAsListener,
   bearerTokenOf,
+  requireAdmittedUser,
   requirePassword,
 } from './authentication.ts'
 
@@ -28,10 +29,15 @@ export function sessionsOf(service: string, broker: Authenticator & { context: B
   const purpose = `session of the service ${service}`
 
   async function accountOf(user: string, clientHost: string) {
-    const { withPasswords } = admissionOf(clientHost, context)
+    const admission = admissionOf(clientHost, context)
+    const { withPasswords } = admission
     if (withPasswords.length === 0) return undefined
     const configured = await jaas.find(user, withPasswords)
-    const credential = configured ?? findCredential(context.cluster.metadata.credentials, user)?.[1]
+    const { credentials } = context.cluster.metadata
+    const stored = admitsStoredUser(admission, user, credentials)
+      ? findCredential(credentials, user)
+      : undefined
+    const credential = configured ?? stored?.[1]
     return { configured, scope: credential && { purpose, credential } }
   }
 
@@ -74,6 +80,7 @@ export function sessionsOf(service: string, broker: Authenticator & { context: B
       const account = await accountOf(user, request.clientHost)
       if (!account) throw new HttpError(json(403, { error: 'no listener takes a password from this client' }))
       await requirePassword({ user, password, configured: account.configured }, request, context)
+      if (!account.configured) requireAdmittedUser(user, request.clientHost, context)
       if (!account.scope) throw new HttpError(json(401, { error: 'the user is new: log in again' }))
       return signedLogins.sign(user, account.scope)
     },

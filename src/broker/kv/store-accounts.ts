@@ -28,7 +28,13 @@ import type { LoginOrigin, PasswordLogins } from '../../security/password-logins
 import type { SignedLogins } from '../../security/signed-login.ts'
 import type { StoreAccess } from '../../security/store-access.ts'
 import { superUsersOf } from '../access-rules.ts'
-import { admissionOf, admissionPolicyOf, type LoginSettings, userOfCertificate } from '../logins/admission.ts'
+import {
+  admissionOf,
+  admissionPolicyOf,
+  admitsStoredUser,
+  type LoginSettings,
+  userOfCertificate,
+} from '../logins/admission.ts'
 import { SettingsInForce } from '../settings/in-force.ts'
 import type { Config } from '../settings/load.ts'
 
@@ -86,10 +92,11 @@ export class StoreAccounts implements Accounts {
     return !this.#isPublic && !(this.sharesKeys && admissionOf(host, this.#logins).isOpen)
   }
 
-  admits(host: string, proof: 'none' | 'password'): boolean {
+  admits(host: string, user?: string): boolean {
     if (this.#isPublic && !this.protectsUsers) return true
-    const { isOpen, withPasswords } = admissionOf(host, this.#logins)
-    return isOpen || (proof === 'password' && withPasswords.length > 0)
+    const admission = admissionOf(host, this.#logins)
+    const { credentials } = this.#options.cluster.metadata
+    return admission.isOpen || (user !== undefined && admitsStoredUser(admission, user, credentials))
   }
 
   userOfCertificate(subject: string | undefined, host: string): string | undefined {

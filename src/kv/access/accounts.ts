@@ -23,8 +23,8 @@ export interface Accounts {
   readonly protectsUsers: boolean
   /** Like `needsLogin`, for a client at an address. */
   needsLoginFrom(host: string): boolean
-  /** Returns whether the Kafka listeners would let in a client at an address with such a proof. */
-  admits(host: string, proof: 'none' | 'password'): boolean
+  /** Returns whether the Kafka listeners would admit a client, anonymously or with the password of `user`. */
+  admits(host: string, user?: string): boolean
   /** Returns the user as whom the Kafka listeners would let in the holder of a certificate, if they would. */
   userOfCertificate(subject: string | undefined, host: string): string | undefined
   /** Returns whether the rules outside the store let a user do everything. */

@@ -87,7 +87,7 @@ export class KvAuthorizer {
     if (loginOf(headers) === undefined) {
       const { user, isTrusted } = this.#holderOfCertificate(headers)
       return new UserRights(user, accounts, this.#keyRights, {
-        isAdmitted: () => isTrusted || accounts.admits(host, 'none'),
+        isAdmitted: () => isTrusted || accounts.admits(host),
       })
     }
     const { changes } = accounts
@@ -104,7 +104,7 @@ export class KvAuthorizer {
 
   /** Returns the rights of a user who has logged in with a password, from an address. */
   rightsOfUser(user: string | undefined, host: string, isLoggedOut?: () => boolean): ClientRights {
-    const isAdmitted = () => this.accounts.admits(host, 'password')
+    const isAdmitted = () => this.accounts.admits(host, user)
     return new UserRights(user, this.accounts, this.#keyRights, { isAdmitted, isLoggedOut })
   }
 
@@ -136,7 +136,7 @@ export class KvAuthorizer {
     const name = commonNameOf(subject)
     if (name === undefined || (isTrusted && accounts.isSuperUser(principal)))
       return { user: principal, isTrusted }
-    const isGuarded = accounts.protectsUsers || !accounts.admits(hostOf(headers), 'none')
+    const isGuarded = accounts.protectsUsers || !accounts.admits(hostOf(headers))
     const isTaken = accounts.isSuperUser(name) || (isGuarded && accounts.idOf(name) !== undefined)
     return { user: isTaken ? principal : name, isTrusted }
   }
