@@ -15,6 +15,8 @@ const LONG_LENGTH = 16_000
 const LONG_STRINGS_MAX = 64
 /** The strings at the top of a request that become a part of each entry's key. */
 const OWNERS = ['groupId', 'transactionalId']
+/** The strings in entries that are never keys, and that clients may have a reason to make long. */
+const PAYLOADS = ['committedMetadata', 'value']
 
 /** Returns the error for a request that `reader` has decoded, or undefined if its strings are harmless. */
 export function validateStrings(request: object, reader: Reader): KafkaError | undefined {
@@ -33,7 +35,10 @@ export function validateStrings(request: object, reader: Reader): KafkaError | u
       const struct = part as Record<string, unknown>
       let length = outerLength
       for (const name in struct)
-        if (typeof struct[name] === 'string' && (part !== request || OWNERS.includes(name)))
+        if (
+          typeof struct[name] === 'string' &&
+          (part === request ? OWNERS.includes(name) : !PAYLOADS.includes(name))
+        )
           length += struct[name].length
       count(length)
       for (const name in struct)
