@@ -9,6 +9,7 @@ import type { Inflater } from '../protocol/inflater.ts'
 import { findOtherMagic } from '../protocol/other-formats.ts'
 import {
   type BatchRecord,
+  copyOfRecord,
   currentRecord,
   iterateRecords,
   type OpenBatch,
@@ -17,7 +18,7 @@ import {
 import * as batch from '../protocol/record-batch.ts'
 import { findDamage } from '../protocol/record-batch-check.ts'
 import { ControlType, controlTypeOf } from '../protocol/record-control.ts'
-import { STEP_HEADERS } from '../protocol/record-cursor.ts'
+import { type CursorMark, STEP_HEADERS } from '../protocol/record-cursor.ts'
 
 export interface FetchedRecord extends BatchRecord, Origin {}
 
@@ -52,6 +53,12 @@ const PART_ITEMS = 4_096
 const PART_BYTES = 1 << 20
 /** Number of bytes of records between two pauses. */
 const STEP_BYTES = 256 << 10
+const KEPT_BYTES_MAX = 4 << 20
+
+/** Returns whether a batch has inflated to more than a reader or its records may keep while they wait. */
+export function isHugeBatch({ cursor }: OpenBatch, response: Buffer): boolean {
+  return cursor.end > Math.max(response.length, KEPT_BYTES_MAX)
+}
 
 /**
  * Yields the records before the first unreadable batch. If the first batch is unreadable, throws its error
@@ -74,18 +81,12 @@ export async function* readFetched(
     try {
       requireWhole(bytes, at)
       if (open.admits(bytes, at)) {
-        const opened =
-          (await limits.inflater?.open(bytes, at, inflated => inflated)) ?? openRecords(bytes, at)
-        const origin = originOf(bytes, at)
-        for (let index = 0; index < opened.count; index++) {
-          if (part.isFull) yield part.take()
-          const start = opened.cursor.position
-          const pause = nextRecord(opened, limits)
-          if (pause) await pause
-          part.add(opened, origin, start)
+        const decoder = new BatchDecoder(bytes, at, limits)
+        try {
+          while (await decoder.fill(part)) yield part.take()
+        } finally {
+          decoder.close()
         }
-        if (!opened.cursor.isAtEnd)
-          throw new KafkaError('INVALID_RECORD', `batch holds more than ${opened.count} records`)
       }
     } catch (error) {
       part.dropFrom(before)
@@ -99,6 +100,70 @@ export async function* readFetched(
   else if (part.nextOffset === fromOffset) {
     refuseOtherFormat(bytes, fromOffset)
     if (failure) throw failure
+  }
+}
+
+/**
+ * Decodes one batch, a part at a time. A huge batch stays within the inflater's bound: it is dropped if the
+ * reader is slow, and inflated again for the next part.
+ */
+class BatchDecoder {
+  readonly #bytes: Buffer
+  readonly #at: number
+  readonly #limits: DecodeLimits
+  #opened: OpenBatch | undefined
+  #closed: PromiseWithResolvers<void> | undefined
+  /** Where the last part has ended. */
+  #mark: CursorMark | undefined
+
+  constructor(bytes: Buffer, at: number, limits: DecodeLimits) {
+    this.#bytes = bytes
+    this.#at = at
+    this.#limits = limits
+  }
+
+  /** Adds records until the part is full. Resolves with whether the batch has more. */
+  fill(part: Part): Promise<boolean> {
+    const { inflater } = this.#limits
+    if (!inflater || this.#opened) {
+      this.#opened ??= openRecords(this.#bytes, this.#at)
+      return this.#decode(this.#opened, part)
+    }
+    return new Promise((resolve, reject) => {
+      const use = async (opened: OpenBatch) => {
+        this.#opened = opened
+        if (!isHugeBatch(opened, this.#bytes)) return resolve(this.#decode(opened, part))
+        if (this.#mark) opened.cursor.seek(this.#mark)
+        this.#closed = Promise.withResolvers()
+        resolve(await this.#decode(opened, part))
+        await inflater.linger(this.#closed.promise)
+        this.#opened = undefined
+      }
+      inflater.open(this.#bytes, this.#at, use).catch(reject)
+    })
+  }
+
+  close(): void {
+    this.#opened = undefined
+    this.#closed?.resolve()
+  }
+
+  async #decode(opened: OpenBatch, part: Part): Promise<boolean> {
+    const { cursor, count } = opened
+    const origin = originOf(this.#bytes, this.#at)
+    const copies = this.#limits.inflater !== undefined && count > 1 && isHugeBatch(opened, this.#bytes)
+    while (cursor.recordsRead < count) {
+      const { position, recordsRead } = cursor
+      if (part.isFull) {
+        this.#mark = { position, recordsRead }
+        return true
+      }
+      const pause = nextRecord(opened, this.#limits)
+      if (pause) await pause
+      part.add(opened, origin, position, copies)
+    }
+    if (!cursor.isAtEnd) throw new KafkaError('INVALID_RECORD', `batch holds more than ${count} records`)
+    return false
   }
 }
 
@@ -139,11 +204,12 @@ class Part {
   }
 
   /** Takes in the record at the cursor, which begins at the position `start`. */
-  add(opened: OpenBatch, origin: Origin, start: number): void {
+  add(opened: OpenBatch, origin: Origin, start: number, copies: boolean): void {
     const { cursor } = opened
     // Brokers send whole batches, so the first batch can begin before the requested offset.
     if (opened.baseOffset + cursor.offsetDelta < this.firstOffset) return
-    const record = Object.assign(currentRecord(opened, this.#headersMax), origin)
+    const view = currentRecord(opened, this.#headersMax)
+    const record = Object.assign(copies ? copyOfRecord(view) : view, origin)
     this.#records.push(record)
     this.#items += 1 + cursor.headerCount
     this.#bytes += cursor.position - start

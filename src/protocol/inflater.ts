@@ -6,7 +6,7 @@
  * - Callers take turns, so a turn of the event loop does not grow with their number.
  * - At most `LARGE_OUTPUTS_MAX` large outputs are in use at a time. Small ones never wait for them.
  */
-import { type Clock, nextTurn } from '../base/clock.ts'
+import { type Clock, nextTurn, waitAtMost } from '../base/clock.ts'
 import { FairQueue } from '../base/collections/fair-queue.ts'
 import { TurnQueue } from '../base/turn-queue.ts'
 import {
@@ -23,6 +23,8 @@ import { BATCH_HEADER_BYTES, batchBytesOf, codecOf } from './record-batch.ts'
 
 /** Disk operations use the same thread pool, and must not wait for many batches. */
 const LARGE_OUTPUTS_MAX = 2
+/** How long an output may wait for a client. It is about what inflating the largest one again would take. */
+const LINGER_MS = 100
 /** Walking an uncompressed batch up to this size costs less than receiving or reading it. */
 export const TRIVIAL_BATCH_BYTES = 16 << 10
 /** Number of records in one step of a walk that hashes or copies each of them. */
@@ -106,6 +108,11 @@ export class Inflater {
       if (cursor.recordsRead >= count) return true
       await this.pause()
     }
+  }
+
+  /** Lets `use` keep its output until `done`, but only briefly, so that no client can hold up the others. */
+  async linger(done: Promise<void>): Promise<void> {
+    await waitAtMost(this.#clock, LINGER_MS, done, 'inflater-linger')
   }
 
   /** Resolves when the caller may take its next step, in a later turn of the event loop. */

@@ -29,6 +29,9 @@ export interface EncodedHeaders {
   readonly bytes: Buffer
 }
 
+/** A place between two records. */
+export type CursorMark = Pick<RecordCursor, 'position' | 'recordsRead'>
+
 /** Largest number of headers that the cursor checks in one call. */
 export const STEP_HEADERS = 65_536
 
@@ -66,6 +69,12 @@ export class RecordCursor {
     this.#index = -1
     this.uncheckedHeaders = 0
     return this
+  }
+
+  /** Continues where another cursor over the same records has stopped. */
+  seek({ position, recordsRead }: CursorMark): void {
+    this.#position = position
+    this.#index = recordsRead - 1
   }
 
   /** Releases the bytes, so that a long-lived cursor does not keep them in memory. */

@@ -18,7 +18,7 @@ import {
 import { baseOffsetOf, batchPositions, crcOf, isControl, lastOffsetOf } from '../../protocol/record-batch.ts'
 import { findDamage } from '../../protocol/record-batch-check.ts'
 import type { DecodeLimits } from '../fetched-records.ts'
-import { nextRecord } from '../fetched-records.ts'
+import { isHugeBatch, nextRecord } from '../fetched-records.ts'
 
 export interface AcquiredRange {
   readonly firstOffset: number
@@ -30,9 +30,6 @@ export interface AcquiredRange {
 export type Acquired =
   | { readonly record: BatchRecord; readonly deliveryCount: number }
   | { readonly first: number; readonly last: number; readonly unreadable?: string }
-
-/** A decompressed batch above this size is not kept in memory by its records, nor between responses. */
-const KEPT_BYTES_MAX = 4 << 20
 
 /** A batch, and how far it was read. */
 interface Place {
@@ -121,7 +118,7 @@ export class AcquiredReader {
     const damage = findDamage(bytes, at, bytes.length)
     if (damage) throw new KafkaError('CORRUPT_MESSAGE', damage)
     const batch = (await this.#limits.inflater?.open(bytes, at, opened => opened)) ?? openRecords(bytes, at)
-    const isHuge = batch.cursor.end > Math.max(bytes.length, KEPT_BYTES_MAX)
+    const isHuge = isHugeBatch(batch, bytes)
     return { batch, crc, isHuge, left: isControl(bytes, at) ? 0 : batch.count, offset: -1 }
   }
 }
