@@ -174,6 +174,10 @@ test('fixed limits have the values of the source', () => {
       'src/services/etcd/grpc/kv-service.ts',
       'LARGE_STREAMS_MAX = 64',
     ],
+    'repeated reads of a transaction: ranges that overlap three others, except the largest': [
+      'src/kv/machine/repeated-reads.ts',
+      'REPEATED_BYTES_MAX = 64 << 20',
+    ],
     'filters of one watch': ['src/services/etcd/grpc/watch-service.ts', 'FILTERS_MAX = 100'],
     'records of all produce requests to the REST Proxy v2 that are under way': [
       'src/services/bus/proxy/produce.ts',

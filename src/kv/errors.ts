@@ -43,6 +43,10 @@ const errors = {
     Status.RESOURCE_EXHAUSTED,
     `grpc: trying to send message larger than max: a transaction can read and delete 32 MiB, ${UNTIL_UPGRADE}`,
   ],
+  TOO_MANY_REPEATED_READS: [
+    Status.RESOURCE_EXHAUSTED,
+    'grpc: trying to send message larger than max: the transaction was applied, but its ranges repeat more than 64 MiB; read each key once',
+  ],
   TOO_MANY_DELETIONS: [
     Status.INVALID_ARGUMENT,
     `etcdserver: request is too large: a transaction can delete 10,000 keys besides other operations, ${UNTIL_UPGRADE}`,

@@ -101,3 +101,32 @@ test('transactions with many operations wait for each other, although they are s
   await Promise.all(Array.from({ length: 12 }, () => one.transact({ success })))
   expect([most, one.engine.stats().openSnapshots]).toEqual([3, 0])
 })
+
+test('a transaction that repeats a large range gets an error in place of its response', async () => {
+  const memory = await openLarge(4)
+  const ranges = Array.from({ length: 40 }, (_, index) => ({ range: { ...allOf(), limit: 10 + index } }))
+  const answered = memory.transact({ success: [...ranges, { put: { key: keyOf(9) } }] }).then(() => true)
+  await expect(answered).rejects.toThrow('larger than max: the transaction was applied')
+  expect((await memory.store.range({ key: keyOf(9) })).count).toBe(1)
+  expect(memory.engine.stats().openSnapshots).toBe(0)
+})
+
+test('repeated scans count although their filter returns no keys', async () => {
+  const memory = await MemoryStore.open()
+  await memory.fill(2_000)
+  const success = Array(127).fill({ range: { ...allOf(), minModRevision: 1e9 } })
+  await expect(memory.transact({ success }).then(() => true)).rejects.toThrow('larger than max')
+})
+
+test('distinct ranges, and one large range among small ones, may exceed the budget for repeats', async () => {
+  const memory = await openLarge(70)
+  const distinct = Array.from({ length: 70 }, (_, index) => ({
+    key: keyOf(index),
+    rangeEnd: keyOf(index + 1),
+  }))
+  const counts = Array(5).fill({ ...allOf(), countOnly: true })
+  for (const ranges of [distinct, [...counts, allOf()]]) {
+    const { responses } = await memory.transact({ success: ranges.map(range => ({ range })) })
+    expect(responses!.flatMap(({ range }) => range!.kvs ?? []).length).toBe(70)
+  }
+})

@@ -39,6 +39,7 @@ import { type EngineReader, viewAt } from '../mvcc/view.ts'
 import type { Machine, Outcome } from './machine.ts'
 import type { MachineSnapshot } from './machine-snapshot.ts'
 import type { State } from './machine-state.ts'
+import { checkRepeatedReads } from './repeated-reads.ts'
 import { requireOwned } from './shard-commands.ts'
 
 export type Header = EncodableMessage<typeof ResponseHeader>
@@ -73,7 +74,20 @@ export abstract class OutcomeResponder {
     if (reads.length === 0) return txn
     // A streamed response may wait long for its client. Encoded, it takes no more memory than the request.
     const encoded = encodeMessage(Incomplete, { txn, reads })
-    return this.complete(TxnResponse, outcome, completing(encoded))
+    let streamedRead: Read
+    const response = await this.complete(TxnResponse, outcome, read => {
+      streamedRead = read
+      return completing(encoded, read)
+    })
+    if (!(response instanceof StreamedMessage)) return response
+    try {
+      // Once a response in JSON has begun, it cannot carry an error.
+      await checkRepeatedReads(reads, ({ range, changes }) => streamedRead(range!, changes))
+      return response
+    } catch (error) {
+      response.release()
+      throw error
+    }
   }
 
   /** Like `txn`, for the only operation of a transaction. */
@@ -91,6 +105,7 @@ export abstract class OutcomeResponder {
     )
   }
 
+  /** A streamed response has the parts from the last call of `make`. */
   protected abstract complete<F extends ProtobufFields>(
     fields: F,
     outcome: Outcome,
@@ -212,15 +227,13 @@ export function partsOf(kind: OperationKind, known: object, read: () => AsyncIte
 }
 
 /** Returns the parts of an `Incomplete` response. It is decoded when it is first read. */
-function completing(encoded: Buffer): (read: Read) => Parts {
-  return read => {
-    let parts: Parts | undefined
-    return () => {
-      if (parts) return parts()
-      const { txn, reads } = decodeStored(Incomplete, encoded)
-      parts = txnPartsOf(txn!, reads, read)
-      return parts()
-    }
+function completing(encoded: Buffer, read: Read): Parts {
+  let parts: Parts | undefined
+  return () => {
+    if (parts) return parts()
+    const { txn, reads } = decodeStored(Incomplete, encoded)
+    parts = txnPartsOf(txn!, reads, read)
+    return parts()
   }
 }
 
