@@ -10,6 +10,7 @@ import {
   recordOf,
   STRUCTURED_TYPE,
   structuredOf,
+  structuredPiecesOf,
 } from './cloud-event.ts'
 
 const CORE = { specversion: '1.0', id: '1', source: '/shop', type: 'order.placed' }
@@ -162,4 +163,19 @@ test('data whose escapes could fill the memory is sent in base64', () => {
   const attributes = new Map(Object.entries(CORE))
   const json = structuredOf({ attributes, data: Buffer.alloc((8 << 20) + 1, 1) })
   expect(json.slice(0, 100)).toContain('"data_base64":"AQEB')
+})
+
+test('a large event is rendered in small pieces, which may be encoded separately', () => {
+  const text = '😀"é€\\a'.repeat(100_000)
+  const bytes = Buffer.alloc(1_000_001, 'ff00010203', 'hex')
+  for (const [record, member, expected] of [
+    [{ value: text }, 'data', text],
+    [{ value: `\n${JSON.stringify(text)}\r\n` }, 'data', text],
+    [{ value: bytes }, 'data_base64', bytes.toString('base64')],
+    [{ key: text }, 'partitionkey', text],
+  ] as const) {
+    const pieces = Array.from(structuredPiecesOf(readBack(record)), piece => Buffer.from(piece))
+    expect(Math.max(...pieces.map(({ length }) => length))).toBeLessThan(256 << 10)
+    expect(JSON.parse(String(Buffer.concat(pieces)))[member] === expected, member).toBe(true)
+  }
 })

@@ -18,6 +18,8 @@ import { isJson } from './is-json.ts'
 export const HEADERS_MAX = 1_000
 /** Larger data is sent in base64, because escapes can make a text six times as large. */
 const TEXT_BYTES_MAX = 8 << 20
+/** The input for one piece of JSON. It is a multiple of three, so that pieces of base64 can be joined. */
+const PIECE_BYTES = 96 << 10
 
 export interface CloudEvent {
   /** Always has `specversion`, `id`, `source` and `type`. Numbers and booleans are in their text form. */
@@ -112,24 +114,80 @@ export function recordOf(event: CloudEvent): { key: Buffer | null; value: Buffer
 }
 
 /** Returns an event in the JSON format, on one line. */
-export function structuredOf({ attributes, data }: CloudEvent): string {
-  let members = ''
-  for (const [name, value] of attributes) members += `,"${name}":${JSON.stringify(value)}`
-  if (data !== null) members += `,${dataMembersOf(data, attributes.get('datacontenttype'))}`
-  return `{${members.slice(1)}}`
+export function structuredOf(event: CloudEvent): string {
+  let json = ''
+  for (const piece of structuredPiecesOf(event)) json += piece
+  return json
 }
 
-function dataMembersOf(data: Buffer, type: string | undefined): string {
-  const isMeantAsJson = type === undefined || JSON_TYPE.test(type)
-  const text =
-    data.length <= TEXT_BYTES_MAX && (isMeantAsJson || TEXT_TYPE.test(type)) ? textOf(data) : undefined
-  if (text !== undefined) {
-    // In valid JSON, a line break can only be white space.
-    if (isMeantAsJson && isJson(data)) return `"data":${text.replace(/[\r\n]+/g, '')}`
-    if (type === undefined) return `"datacontenttype":"text/plain","data":${JSON.stringify(text)}`
-    if (!isMeantAsJson) return `"data":${JSON.stringify(text)}`
+/** Returns whether an event should be rendered with `structuredPiecesOf`, and pauses in between. */
+export function isLargeEvent({ attributes, data }: CloudEvent): boolean {
+  let bytes = data?.length ?? 0
+  for (const value of attributes.values()) bytes += value.length
+  return bytes > PIECE_BYTES
+}
+
+/** Yields the text of `structuredOf` in pieces of bounded size. Each is well-formed Unicode. */
+export function* structuredPiecesOf({ attributes, data }: CloudEvent): Generator<string, void> {
+  let [json, separator] = ['{', '']
+  for (const [name, value] of attributes) {
+    json += `${separator}"${name}":`
+    separator = ','
+    if (json.length + value.length <= PIECE_BYTES) json += JSON.stringify(value)
+    else {
+      yield `${json}"`
+      // A surrogate pair that is cut becomes two escapes, which mean the same.
+      for (let at = 0; at < value.length; at += PIECE_BYTES)
+        yield escapeText(value.slice(at, at + PIECE_BYTES))
+      json = '"'
+    }
   }
-  return `"data_base64":"${data.toString('base64')}"`
+  if (data === null) return yield `${json}}`
+  const { opening, closing, encoding, convert } = dataFormOf(data, attributes.get('datacontenttype'))
+  json += separator + opening
+  let start = 0
+  while (data.length - start > PIECE_BYTES) {
+    let end = start + PIECE_BYTES
+    while (encoding === 'utf8' && isContinuationByte(data[end]!)) end--
+    yield json + convert(data.toString(encoding, start, end))
+    json = ''
+    start = end
+  }
+  yield `${json}${convert(data.toString(encoding, start))}${closing}}`
+}
+
+const isContinuationByte = (byte: number) => (byte & 0xc0) === 0x80
+const escapeText = (text: string) => JSON.stringify(text).slice(1, -1)
+
+/** How the data of an event appears in the JSON format. */
+interface DataForm {
+  readonly opening: string
+  readonly closing: string
+  readonly encoding: 'utf8' | 'base64'
+  convert(text: string): string
+}
+
+/** In valid JSON, a line break can only be white space. */
+const AS_JSON: DataForm = {
+  opening: '"data":',
+  closing: '',
+  encoding: 'utf8',
+  convert: text => text.replace(/[\r\n]+/g, ''),
+}
+const AS_TEXT: DataForm = { opening: '"data":"', closing: '"', encoding: 'utf8', convert: escapeText }
+const AS_UNTYPED_TEXT: DataForm = { ...AS_TEXT, opening: '"datacontenttype":"text/plain","data":"' }
+const AS_BASE64: DataForm = {
+  opening: '"data_base64":"',
+  closing: '"',
+  encoding: 'base64',
+  convert: text => text,
+}
+
+function dataFormOf(data: Buffer, type: string | undefined): DataForm {
+  if (data.length > TEXT_BYTES_MAX || !isUtf8(data)) return AS_BASE64
+  if (type === undefined) return isJson(data) ? AS_JSON : AS_UNTYPED_TEXT
+  if (JSON_TYPE.test(type)) return isJson(data) ? AS_JSON : AS_BASE64
+  return TEXT_TYPE.test(type) ? AS_TEXT : AS_BASE64
 }
 
 /** Returns the headers of an HTTP message in binary mode. Its body is the event's data. */

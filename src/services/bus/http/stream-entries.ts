@@ -11,22 +11,32 @@ import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { Reader } from '../../../client/reader.ts'
 import type { BatchRecord } from '../../../protocol/record.ts'
 import { refusal } from '../../api/failure.ts'
-import { type CloudEvent, eventOf, HEADERS_MAX, structuredOf } from '../events/cloud-event.ts'
+import {
+  type CloudEvent,
+  eventOf,
+  HEADERS_MAX,
+  isLargeEvent,
+  structuredOf,
+  structuredPiecesOf,
+} from '../events/cloud-event.ts'
 import { ID_LENGTH_MAX, idOf, type Position } from '../events/position.ts'
 
 export interface Entry {
   readonly partition: number
   readonly offset: number
   readonly event: CloudEvent
-  /** The event in the JSON format. */
-  readonly json: string
+  /** The event in the JSON format. Undefined if it is too large to keep, and is rendered as it is sent. */
+  readonly json: string | undefined
 }
 
 /** Entries, and the position after them. That may be further on, because not every offset has an event. */
 export interface Run {
   readonly entries: readonly Entry[]
   readonly after: Position
-  /** The length of their JSON, or of their headers if that is more. An event keeps those in memory too. */
+  /**
+   * The length of their JSON, or of their headers if that is more. An event keeps those in memory too.
+   * Infinite if an entry has no JSON.
+   */
   readonly bytes: number
 }
 
@@ -64,7 +74,8 @@ export class RunReader {
     this.#reader = new Reader(client, positions, FETCH)
   }
 
-  async *runs(budget: TurnBudget): AsyncGenerator<Run, void> {
+  /** A large event gets its JSON only if that is no longer than `keptLength`. */
+  async *runs(budget: TurnBudget, keptLength = () => 0): AsyncGenerator<Run, void> {
     const topic = this.#topic
     let { topicId, offsets } = this.#from
     for await (const { partition, records, logStartOffset, nextOffset } of this.#reader.batches()) {
@@ -78,9 +89,11 @@ export class RunReader {
         let bytes = 0
         for (; index < records.length && bytes < RUN_BYTES; index++) {
           const event = eventOf({ topic, topicId, partition }, records[index]!)
-          const json = structuredOf(event)
+          const json = isLargeEvent(event)
+            ? await renderWithin(keptLength(), event, budget)
+            : structuredOf(event)
           entries.push({ partition, offset: records[index]!.offset, event, json })
-          bytes += Math.max(json.length, headerBytesOf(records[index]!))
+          bytes += Math.max(json?.length ?? Infinity, headerBytesOf(records[index]!))
         }
         offsets = offsets.with(partition, records[index]?.offset ?? nextOffset)
         yield { entries, bytes, after: { topicId, offsets } }
@@ -96,20 +109,50 @@ export class RunReader {
   }
 }
 
+async function renderWithin(
+  lengthMax: number,
+  event: CloudEvent,
+  budget: TurnBudget,
+): Promise<string | undefined> {
+  if ((event.data?.length ?? 0) >= lengthMax) return undefined
+  let json = ''
+  for (const piece of structuredPiecesOf(event)) {
+    json += piece
+    if (json.length > lengthMax) return undefined
+    await budget.pause()
+  }
+  return json
+}
+
 function headerBytesOf({ headers }: BatchRecord): number {
   return headers.reduce((sum, { key, value }) => sum + key.length + (value?.length ?? 0), 0)
 }
 
 /** Returns the frames for entries that lead from one position to another. */
 export function framesOf(entries: readonly Entry[], before: Position, after: Position): Buffer {
+  return Buffer.from([...framePiecesOf(entries, before, after)].join(''))
+}
+
+/** Yields the text of `framesOf`: in one piece, unless an entry has no JSON yet. */
+export function* framePiecesOf(
+  entries: readonly Entry[],
+  before: Position,
+  after: Position,
+): Generator<string, void> {
   const moving = { topicId: before.topicId, offsets: [...before.offsets] }
   const hasAllIds = before.offsets.length <= PARTITIONS_WITH_ALL_IDS
-  const frames = entries.map(({ partition, offset, json }, index) => {
+  let text = ''
+  for (const [index, { partition, offset, event, json }] of entries.entries()) {
     moving.offsets[partition] = offset + 1
     const id = index === entries.length - 1 ? idLine(after) : hasAllIds ? idLine(moving) : ''
-    return `${id}data: ${json}\n\n`
-  })
-  return Buffer.from(frames.join(''))
+    if (json !== undefined) text += `${id}data: ${json}\n\n`
+    else {
+      yield `${text}${id}data: `
+      yield* structuredPiecesOf(event)
+      text = '\n\n'
+    }
+  }
+  if (text !== '') yield text
 }
 
 /** Returns an event about the stream itself. It has a name, so `onmessage` does not get it. */

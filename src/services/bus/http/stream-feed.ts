@@ -86,7 +86,8 @@ export class Feed {
     if (this.hasEnded) return
     this.#reader = new RunReader(this.#client, topic, from)
     this.#watch()
-    for await (const run of this.#reader.runs(host.turnBudget)) {
+    const keptLength = () => Math.max(2 * RUN_BYTES, this.#options.windowBytes() / 2)
+    for await (const run of this.#reader.runs(host.turnBudget, keptLength)) {
       // The window always keeps its newest chunk, and a batch of a few kilobytes can hold a huge event.
       if (run.bytes > 2 * RUN_BYTES && sizeOf(run) > this.#options.windowBytes()) return
       this.#pending.push(run)

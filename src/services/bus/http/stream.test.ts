@@ -1,7 +1,7 @@
 /**
  * @module-tag system
  */
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { BusClient, BusScene } from '../../../../test/support/bus-scene.ts'
 import { aclOf } from '../../../../test/support/console-users.ts'
 import { openStream } from '../../../../test/support/event-stream.ts'
@@ -129,6 +129,8 @@ describe('a stream', () => {
       const { cluster, console } = scene
       await console.createTopic('t')
       const stream = await follow(scene)
+      const stringify = vi.spyOn(JSON, 'stringify')
+      onTestFinished(() => stringify.mockRestore())
       // JSON needs six characters for each of these.
       const texts = ['before', '\x01'.repeat(800_000), 'after']
       const headers = [{ key: Buffer.from('content-type'), value: Buffer.from('text/plain') }]
@@ -138,6 +140,8 @@ describe('a stream', () => {
         await producer.send('t', { key: null, value: Buffer.from(text), headers, timestamp: 0, partition: 0 })
       await producer.flush()
       await cluster.until(() => parseId(stream.lastId())!.offsets[0] === texts.length)
+      const lengths = stringify.mock.results.map(({ value }) => value?.length ?? 0)
+      expect(Math.max(...lengths), 'rendered in one step').toBeLessThan(1 << 20)
       expect(stream.data()).toEqual(texts)
       expect(await metric(scene, 'stream_catch_ups_total')).toBe(1)
     }))

@@ -21,7 +21,15 @@ import { withClient } from '../core/context.ts'
 import type { Call } from '../core/route.ts'
 import { type Condition, Filter } from '../events/filter.ts'
 import { type Position, resume } from '../events/position.ts'
-import { framesOf, noticeOf, positionFrame, type Run, RunReader } from './stream-entries.ts'
+import {
+  type Entry,
+  framePiecesOf,
+  framesOf,
+  noticeOf,
+  positionFrame,
+  type Run,
+  RunReader,
+} from './stream-entries.ts'
 import type { Chunk, Feed } from './stream-feed.ts'
 import { Streams } from './streams.ts'
 
@@ -166,11 +174,14 @@ export class Stream {
 
   #encode({ entries, after }: Omit<Run, 'bytes'>, before: Position): Buffer | Promise<Buffer> {
     if (this.#filterKey === '') return framesOf(entries, before, after)
-    return this.filter.test(entries.map(({ event }) => event)).then(verdicts => {
-      this.#streams.counts.filterErrors += verdicts.filter(verdict => verdict === undefined).length
-      const matching = entries.filter((_, index) => verdicts[index])
-      return framesOf(matching, before, after)
-    })
+    return this.#select(entries).then(matching => framesOf(matching, before, after))
+  }
+
+  async #select(entries: readonly Entry[]): Promise<readonly Entry[]> {
+    if (this.#filterKey === '') return entries
+    const verdicts = await this.filter.test(entries.map(({ event }) => event))
+    this.#streams.counts.filterErrors += verdicts.filter(verdict => verdict === undefined).length
+    return entries.filter((_, index) => verdicts[index])
   }
 
   /** Reads towards a position for some time. Returns false if the stream must be located again. */
@@ -185,14 +196,14 @@ export class Stream {
   }
 
   /** The server begins this only when it has room, which bounds the memory of all that catch up. */
-  async *#framesFrom(reader: RunReader): AsyncGenerator<Buffer> {
+  async *#framesFrom(reader: RunReader): AsyncGenerator<string> {
     const { clock, turnBudget } = this.#call.host
     const timer = clock.after(CATCH_UP_MS, () => reader.stop(), 'stream-catch-up')
     try {
       for await (const run of reader.runs(turnBudget)) {
-        const frames = await this.#encode(run, this.#position)
+        const frames = framePiecesOf(await this.#select(run.entries), this.#position, run.after)
         this.#position = run.after
-        if (frames.length > 0) yield frames
+        yield* frames
       }
     } finally {
       timer.cancel()
