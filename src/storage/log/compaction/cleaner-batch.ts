@@ -18,7 +18,7 @@
  * - A changed batch is compressed again with the same codec.
  */
 import type { AgeOf } from '../../../base/retention-clock.ts'
-import { compress, compressAside, SMALL_INPUT_BYTES } from '../../../protocol/compression.ts'
+import { compress, compressAside } from '../../../protocol/compression.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import { COSTLY_STEP_RECORDS, type Inflater } from '../../../protocol/inflater.ts'
 import {
@@ -55,6 +55,9 @@ import type { RecordInput } from '../../../protocol/record-writer.ts'
 import type { ProducerEntry } from '../producers/producer-snapshot.ts'
 import type { CleanerKeys } from './cleaner-keys.ts'
 import type { CleanerTransactions } from './cleaner-transactions.ts'
+
+/** Compressing this much takes a few milliseconds. A simulation repeats only if it never needs a thread. */
+const INLINE_BYTES_MAX = 256 << 10
 
 export interface CleaningRules {
   keys: CleanerKeys
@@ -237,7 +240,7 @@ async function rebuild(
   writeInt64(header, BASE_TIMESTAMP_AT, baseTimestamp)
   header.writeInt32BE(kept.count, RECORD_COUNT_AT)
   const codec = codecOf(buffer, at)
-  const isSmall = records.length <= SMALL_INPUT_BYTES
+  const isSmall = records.length <= INLINE_BYTES_MAX
   return withRecords(header, codec, isSmall ? compress(codec, records) : await compressAside(codec, records))
 }
 
