@@ -76,17 +76,29 @@ function deadLetterUserOf(
   wanted: ReadonlyMap<string, string>,
   context: RequestContext,
 ): Principal | undefined {
+  const { user, userId, clientHost: host } = context.session
+  const caller = { user, host, userId: userId ?? context.broker.cluster.metadata.credentials.idOf(user) }
+  const isChanged = (setting: string) => wanted.get(setting) !== present.value.get(setting)
+  const isNamed = (setting: string) => operations?.some(({ name }) => name === setting)
   const topic = wanted.get(DEAD_LETTER_TOPIC)
-  if (!topic) return undefined
-  if ([DEAD_LETTER_TOPIC, DEAD_LETTER_COPIES].every(name => wanted.get(name) === present.value.get(name))) {
+  if (!isChanged(DEAD_LETTER_TOPIC) && !isChanged(DEAD_LETTER_COPIES)) {
     // Setting the same topic again is how another user takes over.
-    const isNamed = operations?.some(({ name }) => name === DEAD_LETTER_TOPIC)
-    if (!isNamed || !isAllowedOnTopic(context, Operation.WRITE, topic)) return present.runAs
-  } else if (!isGrantedOnNamedTopic(context, Operation.WRITE, topic))
+    const takesOver = topic && isNamed(DEAD_LETTER_TOPIC) && isAllowedOnTopic(context, Operation.WRITE, topic)
+    return takesOver ? caller : present.runAs
+  }
+  if (!topic) return isChanged(DEAD_LETTER_COPIES) ? caller : present.runAs
+  if (!isGrantedOnNamedTopic(context, Operation.WRITE, topic))
     throw new KafkaError(
       'TOPIC_AUTHORIZATION_FAILED',
       `${DEAD_LETTER_TOPIC} needs the right WRITE on the topic ${topic}`,
     )
-  const { user, userId, clientHost: host } = context.session
-  return { user, host, userId: userId ?? context.broker.cluster.metadata.credentials.idOf(user) }
+  // Otherwise a user without READ could turn copies on, and wait until an administrator names a topic.
+  const inheritsCopies =
+    isNamed(DEAD_LETTER_COPIES) === false && /true/i.test(wanted.get(DEAD_LETTER_COPIES) ?? '')
+  if (inheritsCopies && context.broker.authorizer && (present.runAs?.user ?? user) !== user)
+    throw new KafkaError(
+      'INVALID_CONFIG',
+      `another user has set ${DEAD_LETTER_COPIES}=true, and the copies would use your rights: set it to true or false in the same request`,
+    )
+  return caller
 }

@@ -193,6 +193,14 @@ test('a user cannot send letters to a topic without WRITE, nor add copies to the
     expect(await configureAsAnn(scene, group)).toBe('TOPIC_AUTHORIZATION_FAILED')
   }))
 
+test('a user who names the topic must confirm the copies that another user has turned on', () =>
+  QueueScene.play({ settings: SECURED }, async scene => {
+    await scene.configure({ 'errors.deadletterqueue.copy.record.enable': true })
+    await allowAnn(scene, 'WRITE TOPIC dlq.jobs')
+    expect(await configureAsAnn(scene, { [NAME]: 'dlq.jobs' })).toBe('INVALID_CONFIG')
+    expect(await configureAsAnn(scene, group)).toBeUndefined()
+  }))
+
 test('letters wait until their user may read the source and create the topic, whoever changes other settings', () =>
   QueueScene.play({ brokers: 4, settings: SECURED }, async scene => {
     const remedy = async () => {
