@@ -121,10 +121,10 @@ export function structuredOf(event: CloudEvent): string {
 }
 
 /** Returns whether an event should be rendered with `structuredPiecesOf`, and pauses in between. */
-export function isLargeEvent({ attributes, data }: CloudEvent): boolean {
+export function isLargeEvent({ attributes, data }: CloudEvent, bytesMax = PIECE_BYTES): boolean {
   let bytes = data?.length ?? 0
   for (const value of attributes.values()) bytes += value.length
-  return bytes > PIECE_BYTES
+  return bytes > bytesMax
 }
 
 /** Yields the text of `structuredOf` in pieces of bounded size. Each is well-formed Unicode. */

@@ -21,9 +21,10 @@ import { limitText } from '../../api/limit-text.ts'
 import { onGroup, onTopic } from '../../api/rights.ts'
 import { json } from '../../router.ts'
 import type { Bus } from '../core/context.ts'
+import { EventRenderer, RENDERED_AT_ONCE_BYTES } from '../core/event-renderer.ts'
 import { callBroker, remote } from '../core/remote.ts'
 import { type Call, route } from '../core/route.ts'
-import { eventOf, structuredOf } from '../events/cloud-event.ts'
+import { eventOf, isLargeEvent, structuredOf } from '../events/cloud-event.ts'
 import { type Action, type Lock, QueueMember, type Verdict } from './queue-member.ts'
 
 const MEMBERS_MAX = 'loggerhead.events.queue.members.max'
@@ -180,15 +181,20 @@ export const settleReceipts = remote('settleReceipts', async (settlement: Settle
 async function receive({ group }: { group: string }, call: Call, demand: Demand): Promise<HttpResponse> {
   const { bus, host } = call
   const [memberId, locks] = await bus.part(Queues).receive(group, demand, call)
-  const parts = []
+  const parts: Buffer[] = []
   for (const { delivery, token } of locks) {
     const { source, record, deliveryCount, untilMs } = delivery
     const receipt = `${host.membership.nodeId}.${memberId}.${token}`
     const { topic, partition } = source
+    const event = eventOf(source, record)
+    const pieces = isLargeEvent(event, RENDERED_AT_ONCE_BYTES)
+      ? await bus.part(EventRenderer).render(event)
+      : undefined
     const lockMs = Math.max(0, Math.floor(untilMs - host.clock.mono()))
     const head = JSON.stringify({ receipt, topic, partition, offset: record.offset, deliveryCount, lockMs })
-    const event = structuredOf(eventOf(source, record))
-    parts.push(Buffer.from(`${parts.length > 0 ? ',' : ''}${head.slice(0, -1)},"event":${event}}`))
+    const opening = `${parts.length > 0 ? ',' : ''}${head.slice(0, -1)},"event":`
+    if (pieces) parts.push(Buffer.from(opening), ...pieces, Buffer.from('}'))
+    else parts.push(Buffer.from(`${opening}${structuredOf(event)}}`))
     // Otherwise each lock would keep the whole response of its fetch in memory.
     Object.assign(record, { key: null, value: null, headers: [] })
     await host.turnBudget.pause()

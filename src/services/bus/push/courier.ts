@@ -3,8 +3,9 @@
  */
 import { createTopics, settle } from '../../../client/topics.ts'
 import { type Bus, withClient } from '../core/context.ts'
+import { EventRenderer, RENDERED_AT_ONCE_BYTES } from '../core/event-renderer.ts'
 import { SharedProducer } from '../core/shared-producer.ts'
-import { eventOf } from '../events/cloud-event.ts'
+import { eventOf, isLargeEvent } from '../events/cloud-event.ts'
 import type { PlacedRecord, Task } from './cursor.ts'
 import { deadLetterOf } from './dead-letter.ts'
 import { type Definition, groupOf } from './definition.ts'
@@ -62,13 +63,17 @@ export class Courier {
   ): Promise<SinkResponse> {
     const { clock } = this.#bus.host
     const { spec, secret, oldSecret } = this.#definition
+    const sink = this.#sink
+    const event = eventOf(place, record)
+    const isLarge = spec.format === 'structured' && isLargeEvent(event, RENDERED_AT_ONCE_BYTES)
+    const body = isLarge ? await this.#bus.part(EventRenderer).render(event).then(Buffer.concat) : undefined
     const { topic, topicId, partition } = place
     const { offset } = record
     const [timeMs, beganMs] = [clock.wall(), clock.mono()]
     const secrets = oldSecret && timeMs < oldSecret.until ? [secret, oldSecret.secret] : [secret]
-    const target = { sink: this.#sink, format: spec.format, headers: spec.headers, secrets }
+    const target = { sink, format: spec.format, headers: spec.headers, secrets }
     const id = webhookIdOf(this.#name, topicId, partition, offset)
-    const request = sinkRequestOf(target, id, eventOf(place, record), timeMs)
+    const request = sinkRequestOf(target, id, event, timeMs, body)
     const { status, text, ...rest } = await this.#sender.send(request, timeoutMs)
     // A slice of a string would keep the whole string.
     const response = text && Buffer.from(text).toString('utf8', 0, RESPONSE_BYTES_MAX)

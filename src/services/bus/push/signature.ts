@@ -7,7 +7,7 @@
  * Invariant: an id has no dot. Otherwise, two different requests could have the same signed text.
  */
 import type { Random } from '../../../base/random.ts'
-import { fingerprint, hmac } from '../../../security/hashes.ts'
+import { crypto, fingerprint } from '../../../security/hashes.ts'
 
 const PREFIX = 'whsec_'
 const KEY_BYTES = { min: 24, usual: 32, max: 64 }
@@ -41,8 +41,8 @@ export function signatureOf(
   seconds: number,
   body: Uint8Array,
 ): string {
-  const signed = Buffer.concat([Buffer.from(`${id}.${seconds}.`), body])
-  return secrets.map(secret => `v1,${hmac('sha256', keyOf(secret), signed).toString('base64')}`).join(' ')
+  const sign = (key: Buffer) => crypto().createHmac('sha256', key).update(`${id}.${seconds}.`).update(body)
+  return secrets.map(secret => `v1,${sign(keyOf(secret)).digest('base64')}`).join(' ')
 }
 
 function keyOf(secret: string): Buffer {

@@ -35,10 +35,20 @@ export interface SinkTarget {
   readonly secrets: readonly string[]
 }
 
-/** Returns the request for one attempt. Each attempt needs its own, because the time is signed. */
-export function sinkRequestOf(target: SinkTarget, id: string, event: CloudEvent, nowMs: number): SinkRequest {
+/**
+ * Returns the request for one attempt. Each attempt needs its own, because the time is signed. `rendered` is
+ * the body, if the caller has it already.
+ */
+export function sinkRequestOf(
+  target: SinkTarget,
+  id: string,
+  event: CloudEvent,
+  nowMs: number,
+  rendered?: Buffer,
+): SinkRequest {
   const { sink, format, secrets } = target
-  const body = format === 'structured' ? Buffer.from(structuredOf(event)) : (event.data ?? NO_BYTES)
+  const body =
+    rendered ?? (format === 'structured' ? Buffer.from(structuredOf(event)) : (event.data ?? NO_BYTES))
   const seconds = Math.floor(nowMs / 1_000)
   const headers = Object.entries(target.headers ?? {})
   if (!headers.some(([name]) => name.toLowerCase() === 'user-agent'))

@@ -411,6 +411,41 @@ test('subscriptions and queues read only the last 1,000 headers of a record', ()
       expect([early, late]).toEqual([undefined, 'x'])
   }))
 
+test('subscriptions and queues render a large event in steps', () =>
+  PushScene.play(
+    async scene => {
+      const { bus, cluster } = scene
+      await scene.put({ format: 'structured' })
+      const from = vi.spyOn(Buffer, 'from')
+      onTestFinished(() => from.mockRestore())
+      const text = 'é"'.repeat(400_000)
+      await cluster.client.requireTopic('orders')
+      const producer = new Producer(cluster.client)
+      await producer.send('orders', {
+        key: null,
+        value: Buffer.from(text),
+        headers: [],
+        timestamp: 0,
+        partition: 0,
+      })
+      await producer.flush()
+      const { json } = await bus.fetch('POST /events/v1/queues/q/receive', {
+        topics: ['orders'],
+        from: 'earliest',
+      })
+      await cluster.until(() => scene.bodies.length > 0)
+      expect([JSON.parse(scene.bodies[0]!).data === text, json.deliveries[0].event.data === text]).toEqual([
+        true,
+        true,
+      ])
+      const lengths = from.mock.calls.map(([input]) =>
+        typeof input === 'string' && input !== text ? input.length : 0,
+      )
+      expect(Math.max(...lengths), 'encoded in one step').toBeLessThan(256 << 10)
+    },
+    { settings: { 'message.max.bytes': 2 << 20 } },
+  ))
+
 test('a batch that only a raised limit of decompression admits reaches a sink and a queue', () =>
   PushScene.play(
     async scene => {
