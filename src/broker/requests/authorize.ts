@@ -24,6 +24,9 @@ interface Resource {
   readonly name: string
 }
 
+/** A request with more entries lets other work run between their checks. */
+const CHECKS_AT_ONCE = 256
+
 const errors: Readonly<Record<number, ErrorName>> = {
   [ResourceType.TOPIC]: 'TOPIC_AUTHORIZATION_FAILED',
   [ResourceType.GROUP]: 'GROUP_AUTHORIZATION_FAILED',
@@ -49,14 +52,18 @@ export function authorize(
   const entries = (list === undefined ? null : request[list]) as readonly unknown[] | null
   if (entries === null) return handle(request)
   const refused = new Map<unknown, ErrorName>()
-  for (const entry of entries) {
+  const check = (entry: unknown) => {
     const resource = resourceOf(right, entry, context)
     if (resource && !mayUse(resource, operation, context)) refused.set(entry, errors[resource.type]!)
     else if (operation === Operation.CREATE && !mayChooseShape(entry as CreatableTopic, context))
       refused.set(entry, 'CLUSTER_AUTHORIZATION_FAILED')
   }
-  if (refused.size === 0) return handle(request)
-  return serveRest(api, request, context, { list: list!, refused, handle })
+  const serve = () =>
+    refused.size === 0 ? handle(request) : serveRest(api, request, context, { list: list!, refused, handle })
+  if (context.budget && entries.length > CHECKS_AT_ONCE)
+    return context.budget.startEach(entries, check).then(serve)
+  for (const entry of entries) check(entry)
+  return serve()
 }
 
 /** Serves a request that waits for others. In the meantime, the client may lose the right to the response. */

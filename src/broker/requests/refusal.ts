@@ -148,10 +148,11 @@ function split(refusal: Refusal, index: number, entries: readonly unknown[], out
   const level = shape.levels[index]!
   const rest: unknown[] = []
   const refused: AnyBody[] = []
+  const template = blank(level.fields, index + 1 === depth ? level.error : undefined, {}, refusal)
   for (const entry of entries) {
     const place = placeOf(level, entry, outer, part)
     if (index + 1 === depth) {
-      if (covers(part, place)) refused.push(entryFor(level, entry, level.error, refusal))
+      if (covers(part, place)) refused.push(entryFor(level, entry, template))
       else rest.push(entry)
       continue
     }
@@ -162,7 +163,7 @@ function split(refusal: Refusal, index: number, entries: readonly unknown[], out
       rest.push(entry)
       continue
     }
-    refused.push({ ...entryFor(level, entry, undefined, refusal), [inner.list]: parts.refused })
+    refused.push({ ...entryFor(level, entry, template), [inner.list]: parts.refused })
     if (parts.rest.length > 0) rest.push({ ...(entry as AnyBody), [names]: parts.rest })
   }
   return { rest, refused }
@@ -180,15 +181,14 @@ function covers(part: Part, place: Place): boolean {
 }
 
 /**
- * Builds the entry of the response for one entry of the request, such as a partition. The new entry contains
+ * Builds the entry of the response for one entry of the request, such as a partition. `template` contains
  * the error.
  */
-function entryFor(level: Level, entry: unknown, error: string | undefined, refusal: Refusal): AnyBody {
-  const keys = level.names!.keys.map(({ request, response }) => [
-    response,
-    request === null ? entry : (entry as AnyBody)[request],
-  ])
-  return { ...blank(level.fields, error, {}, refusal), ...Object.fromEntries(keys) }
+function entryFor(level: Level, entry: unknown, template: AnyBody): AnyBody {
+  const result: Record<string, unknown> = { ...template }
+  for (const { request, response } of level.names!.keys)
+    result[response] = request === null ? entry : (entry as AnyBody)[request]
+  return result
 }
 
 /**
