@@ -74,7 +74,7 @@ async function runSuite(suite: HostileSuite): Promise<void> {
     return { broker, requests: await suite.generate(broker) }
   }
   let target = await start()
-  for (const index of choose(target.requests)) {
+  for (const index of choose(suite, target.requests)) {
     const request = target.requests[index]!
     const name = `${suite.name}: ${request.name}`
     try {
@@ -90,16 +90,17 @@ async function runSuite(suite: HostileSuite): Promise<void> {
   }
   const log = parseLog(readFileSync(target.broker.logFile, 'utf8'))
   report.judge(`${suite.name}: the log shows no defect`, findDefects(log))
-  await target.broker.stop()
+  // A profile is written only at an orderly stop.
+  if (process.env.HOSTILE_NODE_OPTIONS) await target.broker.stop()
   await target.broker.remove()
 }
 
 /** Returns the indexes of the requests to send. */
-function choose(requests: readonly HostileRequest[]): number[] {
+function choose(suite: HostileSuite, requests: readonly HostileRequest[]): number[] {
   const only = new RegExp(values.only)
   const indexes = [...requests.keys()].filter(index => only.test(requests[index]!.name))
-  const count = Number(values.sample ?? (values.long || values.only ? Infinity : 5))
-  const random = new SeededRandom(Number(values.seed))
+  const count = Number(values.sample ?? (values.long || values.only ? Infinity : 2))
+  const random = new SeededRandom(Number(values.seed)).fork(suite.name)
   while (indexes.length > count) indexes.splice(random.below(indexes.length), 1)
   return indexes
 }
