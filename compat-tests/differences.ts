@@ -33,7 +33,6 @@ const toolTopics = 'kafka-tools > kafka-topics creates, lists, describes, alters
 const lies = 'raw records > refuses inconsistent batches'
 
 const atOnce = 'is done at once, so it cannot time out'
-const eachTime = 'has one result per occurrence, as elsewhere; Apache Kafka returns only one'
 const unheard =
   'the coordinator may not have heard of a new topic yet; only brokers send this request, for topics that they have'
 const nobody = 'no producer has a negative id, so such a marker would belong to nobody'
@@ -65,13 +64,6 @@ const asClassic = 'older tools can describe a consumer group; Apache Kafka tells
 
 /** Differences in consumer groups and streams groups. */
 const groupProtocols: readonly Difference[] = [
-  {
-    scenario: 'odd values > DescribeGroups',
-    path: 'groups twice',
-    kafka: '0 0',
-    loggerhead: '0',
-    reason: 'a group with members is described once, so that a small request cannot cause a huge response',
-  },
   ...[consumerGroups, streamsGroups].map(suite => ({
     scenario: `${suite} > refuses invalid heartbeats`,
     path: 'unknownGroup',
@@ -205,13 +197,6 @@ const secured: readonly Difference[] = [
 const oddValues: readonly Difference[] = [
   {
     scenario: odd('Produce'),
-    path: /^topicData(\.partitionData)? twice$/,
-    kafka: '0',
-    loggerhead: '0 0',
-    reason: eachTime,
-  },
-  {
-    scenario: odd('Produce'),
     path: 'topicData.partitionData.records = no bytes',
     kafka: '87',
     loggerhead: 'v3–7: 87; v8–13: 87!',
@@ -230,13 +215,6 @@ const oddValues: readonly Difference[] = [
     kafka: '3 55',
     loggerhead: '0 0',
     reason: unheard,
-  },
-  {
-    scenario: odd('WriteTxnMarkers'),
-    path: 'markers twice',
-    kafka: '0',
-    loggerhead: '0 0',
-    reason: eachTime,
   },
   {
     scenario: odd('WriteTxnMarkers'),
@@ -330,13 +308,6 @@ const oddValues: readonly Difference[] = [
     reason: reasoned,
   },
   {
-    scenario: odd('ListOffsets'),
-    path: /^topics(\.partitions)? twice$/,
-    kafka: '42',
-    loggerhead: '42 42',
-    reason: eachTime,
-  },
-  {
     scenario: odd('Metadata'),
     path: 'topics.name = null',
     kafka: 'v10–11: 42; v12–12: -1; v13–13: top -1 -1',
@@ -393,32 +364,11 @@ const oddValues: readonly Difference[] = [
     reason: atOnce,
   },
   {
-    scenario: odd('DeleteRecords'),
-    path: /^topics(\.partitions)? twice$/,
-    kafka: '0',
-    loggerhead: '0 0',
-    reason: eachTime,
-  },
-  {
     scenario: odd('OffsetForLeaderEpoch'),
     path: /^replicaId = \d/,
     kafka: '0',
     loggerhead: '31',
     reason: onlyBrokers,
-  },
-  {
-    scenario: odd('AlterReplicaLogDirs'),
-    path: /^dirs(\.topics|\.topics\.partitions)? twice$/,
-    kafka: '0',
-    loggerhead: '0 0',
-    reason: eachTime,
-  },
-  {
-    scenario: odd('AlterReplicaLogDirs'),
-    path: /^dirs.path = .* beside a valid one$/,
-    kafka: '57',
-    loggerhead: '0 57',
-    reason: eachTime,
   },
   {
     scenario: odd('AlterReplicaLogDirs'),

@@ -16,7 +16,6 @@ const reasoned = 'Apache Kafka returns an internal error; the specific error is 
 const odd = (api: string) => `odd values > ${api}`
 const withMessage = 'has a message that says what is wrong'
 const rejoins = 'with this error, a member whose group is gone joins again'
-const eachTime = 'has one result per occurrence, as elsewhere; Apache Kafka returns only one'
 const INVALID_BATCH = /acknowledgeTypes (?!= [0-3]$)|firstOffset = (?!-1$)|lastOffset = -/
 const noMarkers = 'finishes the markers of transactions itself; Apache Kafka leaves them to the client'
 
@@ -137,11 +136,6 @@ export const shareGroups: readonly Difference[] = [
     ['groupIds = ""', '24', '24!'],
     ['groupIds = "" beside a valid one', '0 24', '0 24!'],
   ),
-  differ(
-    odd('ShareGroupDescribe'),
-    'a group is described once, so that a small request cannot cause a huge response',
-    ['groupIds twice', '0 0', '0'],
-  ),
   ...['ShareFetch', 'ShareAcknowledge'].flatMap(api => [
     differ(odd(api), 'an empty group id can have no session', ['groupId = ""', 'top 122', 'top 42!']),
     differ(
@@ -178,6 +172,4 @@ export const shareGroups: readonly Difference[] = [
     ['groups.groupId = "" beside a valid one', '-1! 0 0', '0 0 24!'],
     ['groups.topics.partitions = []', '-1!', '0'],
   ),
-  differ(odd('DescribeShareGroupOffsets'), eachTime, ['groups.topics twice', '0 0', '0 0 0']),
-  differ(odd('DeleteShareGroupOffsets'), eachTime, ['topics twice', '0', '0 0']),
 ].flat()

@@ -19,7 +19,8 @@ export const deleteShareGroupOffsets = handler(DeleteShareGroupOffsets, {
   isAdvertised: broker => offersProtocol(broker, 'share'),
   async handle({ groupId, topics }, { broker }) {
     const { metadata } = broker.cluster
-    const asked = topics.map(({ topicName }) => ({
+    const names = new Set(topics.map(({ topicName }) => topicName))
+    const asked = Array.from(names, topicName => ({
       topicName,
       topicId: metadata.findTopic(topicName)?.topicId ?? ZERO_UUID,
     }))
