@@ -7,8 +7,8 @@ import { syncBuiltinESMExports } from 'node:module'
 
 const { open } = fs
 
-fs.open = ((path: string, flags: number, opened: Parameters<typeof open>[1]) =>
-  open(path, flags & ~fs.constants.O_DSYNC, opened)) as typeof fs.open
+fs.open = ((path: string, flags: number, mode: number, opened: Parameters<typeof open>[1]) =>
+  open(path, flags & ~fs.constants.O_DSYNC, mode, opened)) as typeof fs.open
 fs.fdatasync = ((_descriptor: number, synced: fs.NoParamCallback) =>
   void setImmediate(synced, null)) as typeof fs.fdatasync
 fs.fdatasyncSync = () => {}
