@@ -37,10 +37,15 @@ const TURN_CPU_MS_MAX = 250
 const TURN_CPU_MS_TARGET = 20
 const TURN_ALLOCATED_BYTES_MAX = 256 << 20
 const EXTERNAL_BYTES_MAX = 1 << 30
-/** A round ends early when the broker has worked this long, or has been idle twice for `POLL_MS`. */
-const ROUND_CPU_MS_MAX = 2_000
-const POLL_MS = 150
-const IDLE_CPU_MS = 15
+/**
+ * A flood has shown its cost when the peak of memory has not risen by `GROWTH_BYTES` for this much CPU time.
+ */
+const PLATEAU_CPU_MS = 500
+const GROWTH_BYTES = 16 << 20
+/** A single request runs until it is answered, or for this long. So does what a round leaves behind. */
+const FOLLOW_CPU_MS = 15_000
+const POLL_MS = 50
+const IDLE_CPU_MS = 10
 
 const { values } = parseArgs({
   options: {
@@ -149,26 +154,47 @@ async function runRound(
       answered,
       sleep(60_000).then(() => round.signal.aborted || problems.add('the copies were never sent')),
     ])
-    readings.push(await broker.takeUsage())
-    // On a busy machine, a broker that uses no CPU may only be waiting for one.
-    const starvedMs = () => waitedMs(broker.pid) + waitedMs(process.pid)
-    // Some requests rightly wait for ever, such as long polls.
-    for (let cpuMs = 0, idlePolls = 0; cpuMs < ROUND_CPU_MS_MAX && idlePolls < 2; ) {
-      const starvedBeforeMs = starvedMs()
-      if (await Promise.race([answered, sleep(POLL_MS)])) break
-      const usage = await broker.takeUsage()
-      readings.push(usage)
-      cpuMs += Math.max(usage.cpuMs, IDLE_CPU_MS)
-      idlePolls = usage.cpuMs + (starvedMs() - starvedBeforeMs) / 4 < IDLE_CPU_MS ? idlePolls + 1 : 0
-    }
+    const plateauCpuMs = copies === 1 ? FOLLOW_CPU_MS : PLATEAU_CPU_MS
+    readings.push(...(await observe(broker, { plateauCpuMs, idlePolls: 4, answered })))
   } finally {
     round.abort()
   }
+  // Work that outlives its clients belongs to this request, not to the next one.
+  readings.push(...(await observe(broker, { plateauCpuMs: FOLLOW_CPU_MS, idlePolls: 1 })))
   const isServed = async () => {
     const isUp = await isServing(broker.host, broker.port)
     readings.push(await broker.takeUsage())
     return isUp
   }
   await until('the broker to serve another client', isServed, 60_000)
+  return readings
+}
+
+/**
+ * Returns readings until the requests are answered, the broker's memory no longer grows, or the broker is
+ * idle. Some requests rightly wait for ever, such as long polls.
+ */
+async function observe(
+  broker: ProbedBroker,
+  end: { plateauCpuMs: number; idlePolls: number; answered?: Promise<unknown> },
+): Promise<Usage[]> {
+  // On a busy machine, a broker that uses no CPU may only be waiting for one.
+  const starvedMs = () => waitedMs(broker.pid) + waitedMs(process.pid)
+  const readings = [await broker.takeUsage()]
+  let peakBytes = 0
+  let plateauCpuMs = 0
+  let idlePolls = 0
+  while (plateauCpuMs < end.plateauCpuMs && idlePolls < end.idlePolls) {
+    const starvedBeforeMs = starvedMs()
+    if (await Promise.race([end.answered ?? sleep(POLL_MS), sleep(POLL_MS)])) break
+    const usage = await broker.takeUsage()
+    readings.push(usage)
+    idlePolls = usage.cpuMs + (starvedMs() - starvedBeforeMs) / 8 < IDLE_CPU_MS ? idlePolls + 1 : 0
+    plateauCpuMs += Math.max(usage.cpuMs, IDLE_CPU_MS)
+    const bytes = usage.heapBytesMax + usage.externalBytesMax
+    if (bytes < peakBytes + GROWTH_BYTES) continue
+    peakBytes = bytes
+    plateauCpuMs = 0
+  }
   return readings
 }

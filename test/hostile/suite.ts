@@ -8,8 +8,8 @@ export interface HostileRequest {
   /** Restores the state that the request needs. Called before each round, and not measured. */
   prepare?(): Promise<void>
   /**
-   * Sends the request on a new connection. Resolves when the broker responds or closes the connection, and
-   * rejects if the response shows a defect. The connection must close when `signal` is aborted.
+   * Sends the request on a connection of its own. Resolves when the broker responds or closes the connection,
+   * and rejects if the response shows a defect. The connection must close when `signal` is aborted.
    */
   send(signal: AbortSignal): Promise<unknown>
   /** Resolves when all copies are on their way, if they need a login first. The round is timed from then. */

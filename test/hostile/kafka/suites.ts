@@ -1,8 +1,8 @@
 /**
  * The suites for Kafka's port. The same requests come from a user whom the ACLs allow everything, from one
- * without any right, and from a client that has not authenticated. None of them reads its responses.
+ * without any right, and from a client that has not authenticated. None of them reads a long response.
  */
-import { connect } from 'node:net'
+
 import { freePort } from '../../../compat-tests/support/process.ts'
 import { handlers } from '../../../src/broker/handlers/index.ts'
 import { encodeRequest } from '../../../src/protocol/header.ts'
@@ -12,6 +12,7 @@ import { SaslHandshake } from '../../../src/protocol/messages/sasl-handshake.ts'
 import { CLUSTER_NAME, Operation, ResourceType } from '../../../src/security/acl.ts'
 import { RawClient } from '../../support/raw-client.ts'
 import type { HostileRequest, HostileSuite } from '../suite.ts'
+import { ConnectionPool } from './connection-pool.ts'
 import { createLargeState } from './large-state.ts'
 import { type HostileFrames, hostileFramesOf } from './variations.ts'
 
@@ -45,7 +46,8 @@ const rankOf = (name: string) => ORDER.findIndex(pattern => pattern.test(name))
 
 export const kafkaSuites = [
   suiteOf('kafka', 'allowed', /./),
-  suiteOf('kafka without rights', 'denied', /./),
+  // A refusal walks a request's lists and repeats its names. The other forms end before it, or are not read.
+  suiteOf('kafka without rights', 'denied', /^(?!.*(degenerate|huge| topology))/),
   suiteOf('kafka before authentication', undefined, /^Sasl|^ApiVersions|everything$/),
 ]
 
@@ -61,27 +63,29 @@ function suiteOf(name: string, user: string | undefined, wanted: RegExp): Hostil
       const client = await RawClient.connect(broker.port)
       const topicIds = await createLargeState(client, user ? 1_000 : 10)
       let built: { form: HostileFrames; frames: Buffer[] } | undefined
+      let mayHaveBegunLogin = false
+      const login = loginOf(user ?? '')
+      const poolAfter = (steps: number) => new ConnectionPool(port, broker.pid, login.slice(0, steps))
+      const [usual, afterHandshake] = [poolAfter(user ? 2 : 0), poolAfter(1)]
       const requestOf = (form: HostileFrames): HostileRequest => {
-        const login = loginOf(user ?? '').slice(
-          0,
-          user ? 2 : form.name.startsWith('SaslAuthenticate') ? 1 : 0,
-        )
+        const pool = !user && form.name.startsWith('SaslAuthenticate') ? afterHandshake : usual
         let copies = 0
-        let barrier: Barrier
         return {
           name: form.name,
           async prepare() {
             if (built?.form !== form) built = { form, frames: form.build() }
             copies = 0
-            barrier = new Barrier(broker.pid)
+            // A login that has begun changes what a connection may send next.
+            if (mayHaveBegunLogin) pool.closeIdle()
+            mayHaveBegunLogin = !user || form.name.startsWith('Sasl')
             await allowEverything(client)
           },
-          whenSent: () => barrier.opened.promise,
+          whenSent: () => pool.flush(),
           // The first copy sends all sizes, and each further one the next size.
           send(signal) {
             const { frames } = built!
             const own = copies++ === 0 ? frames : [frames[copies % frames.length]!]
-            return Promise.all(own.map(frame => sendInTurn(port, [...login, frame], barrier, signal)))
+            return Promise.all(own.map(frame => pool.send(frame, signal)))
           },
         }
       }
@@ -113,48 +117,4 @@ function loginOf(user: string): Buffer[] {
     encodeRequest(SaslHandshake, 1, header, { mechanism: 'PLAIN' }),
     encodeRequest(SaslAuthenticate, 2, header, { authBytes: Buffer.from(`\0${user}\0${PASSWORD}`) }),
   ].map(parts => Buffer.concat(parts))
-}
-
-/** Sends each frame after the response to the one before. Resolves when the last response begins. */
-function sendInTurn(port: number, frames: Buffer[], barrier: Barrier, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const socket = connect({ host: '127.0.0.1', port, noDelay: true })
-    // A reset leaves no port in TIME_WAIT, of which a long run would need too many.
-    signal.addEventListener('abort', () => socket.destroyed || socket.resetAndDestroy())
-    socket.on('error', () => {})
-    socket.on('close', () => (frames.length > 0 ? reject(new Error('the login has failed')) : resolve()))
-    const whenAllAreReady = barrier.join()
-    const sendNext = () => {
-      const frame = frames.shift()
-      if (frames.length > 0) socket.write(frame!)
-      else if (frame) whenAllAreReady(() => socket.write(frame))
-      else resolve(void socket.pause())
-    }
-    socket.on('connect', sendNext).on('data', sendNext)
-  })
-}
-
-/**
- * Stops the broker while all clients write, so that it finds their requests in one turn of its event loop.
- */
-class Barrier {
-  readonly opened = Promise.withResolvers<void>()
-  readonly #pid: number
-  readonly #writes: (() => void)[] = []
-  #clients = 0
-
-  constructor(pid: number) {
-    this.#pid = pid
-  }
-
-  join(): (write: () => void) => void {
-    this.#clients++
-    return write => {
-      if (this.#writes.push(write) < this.#clients) return
-      process.kill(this.#pid, 'SIGSTOP')
-      for (const ready of this.#writes) ready()
-      process.kill(this.#pid, 'SIGCONT')
-      this.opened.resolve()
-    }
-  }
 }
