@@ -1,11 +1,11 @@
 /** Follows each kind of derived credential through whole clusters: forgery, logout, restarts and deletion. */
-import { beforeEach, expect, test, vi } from 'vitest'
+import { expect, test } from 'vitest'
 import { createToken } from '../src/client/admin/delegation-tokens.ts'
 import { deleteUser, listUsers, setPassword } from '../src/client/admin/users.ts'
 import { KafkaClient } from '../src/client/kafka-client.ts'
 import { AlterUserScramCredentials } from '../src/protocol/messages/alter-user-scram-credentials.ts'
 import { CreateDelegationToken } from '../src/protocol/messages/create-delegation-token.ts'
-import { crypto, hmac } from '../src/security/hashes.ts'
+import { hmac } from '../src/security/hashes.ts'
 import { findCredential } from '../src/security/password-logins.ts'
 import { SimulatedHost } from './simulation/simulation.ts'
 import { BusScene } from './support/bus-scene.ts'
@@ -14,16 +14,6 @@ import { basicLogin, passwordOf } from './support/console-users.ts'
 
 const OWN_TOKEN = { owner: undefined, renewers: [], maxLifetimeMs: undefined }
 const ANN = { user: 'ann', password: passwordOf('ann') }
-
-// Virtual time would race ahead while the thread pool hashes a password.
-beforeEach(() => {
-  const spy = vi
-    .spyOn(crypto(), 'pbkdf2')
-    .mockImplementation((password, salt, iterations, length, name, done) =>
-      done(null, crypto().pbkdf2Sync(password, salt, iterations, length, name)),
-    )
-  return () => spy.mockRestore()
-})
 
 function play(brokers: number, story: (scene: BusScene) => Promise<void>): Promise<void> {
   const settings = {

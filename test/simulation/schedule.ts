@@ -8,8 +8,10 @@
  *   what happens then.
  * - The trace is a hash of everything that has happened. Two runs with equal hashes were the same.
  */
+
 import type { CpuMeter } from './cpu-meter.ts'
 import { EventHeap, type ScheduledEvent } from './event-heap.ts'
+import { useInstantPbkdf2 } from './instant-pbkdf2.ts'
 
 /**
  * Number of pieces in one turn of the real event loop. Node runs all promises between two callbacks of
@@ -87,6 +89,7 @@ export class Schedule {
   async #runWhile(mayRun: () => boolean): Promise<void> {
     if (this.#isRunning) throw new Error('the simulation is already running')
     this.#isRunning = true
+    const restorePbkdf2 = useInstantPbkdf2()
     try {
       await new Promise<void>((resolve, reject) => {
         let isDone = false
@@ -111,6 +114,7 @@ export class Schedule {
       })
     } finally {
       this.#isRunning = false
+      restorePbkdf2()
     }
   }
 

@@ -96,7 +96,7 @@ test('a key has the rights of its user, is no login, and ends with its user', ()
       expect([await bob('PUT /photos/a'), await ann('PUT /photos/a')]).toEqual(['AccessDenied', 200])
       expect([await ann('GET /photos/a'), await bob('GET /photos/a')]).toEqual(['AccessDenied', 200])
 
-      const refusalOf = (work: Promise<unknown>) => work.catch(({ error }) => error)
+      const refusalOf = (work: Promise<unknown>) => work.catch(thrown => thrown.error ?? thrown)
       const token = await createToken(annClient, { owner: undefined, renewers: [], maxLifetimeMs: undefined })
       const byToken = logIn(scene, token.tokenId, token.hmac.toString('base64'), true)
       const byKey = logIn(scene, annKey.accessKeyId, annKey.secretAccessKey, true)
