@@ -14,7 +14,7 @@ import { currentBuild } from '../../scripts/current-build.mjs'
 import { installLocked } from '../../scripts/install-locked.mjs'
 import { certificatePath, certificateText } from '../../test/support/certificates.ts'
 import { isServing } from '../support/broker.ts'
-import { freePort, launch, run, runOrThrow, until } from '../support/process.ts'
+import { freePort, freePorts, launch, run, runOrThrow, until } from '../support/process.ts'
 
 const here = import.meta.dirname
 const command = join(here, '..', '..', 'bin', 'loggerhead.js')
@@ -136,7 +136,7 @@ describe.each(runtimes)('in $name,', ({ binary, flags }) => {
   })
 
   test('the command runs three nodes, and stops them', async () => {
-    const port = await freePort()
+    const port = await freePorts([0, 1, 2, 10_000, 10_001, 10_002])
     const args = ['--nodes', '3', '--port', String(port), ...set({})]
     const cluster = await start(newFolder(), port, args)
     await send(clientOf(port), 'tea')
