@@ -27,7 +27,6 @@ import { Metadata } from '../cluster/metadata/metadata.ts'
 import type { Partition } from '../cluster/partitions/partition.ts'
 import type { Readiness } from '../cluster/readiness.ts'
 import type { Principal } from '../security/authorizer.ts'
-import { PasswordLogins } from '../security/password-logins.ts'
 import { DataFolderError, ForeignFolderError } from '../storage/directory/data-folder.ts'
 import type { LogDirectory } from '../storage/directory/log-directory.ts'
 import { DEFAULT_LOG_SETTINGS } from '../storage/log/log-settings.ts'
@@ -68,6 +67,7 @@ import { clusterIdOf, isCordoned, openDirectories, openFolders } from './log-dir
 import { createFirstUsers } from './logins/first-users.ts'
 import { openSignedLogins } from './logins/login-recorder.ts'
 import { Logins } from './logins/logins.ts'
+import { Users } from './logins/users.ts'
 import { registerBrokerMetrics } from './metrics/broker-metrics.ts'
 import { RebalanceTimes } from './metrics/group-metrics.ts'
 import { type HealthCheck, healthOf } from './metrics/health.ts'
@@ -377,7 +377,8 @@ async function openCluster(start: Start, { folders, directories, producers, time
   followSettings(settings, { cluster, topics, cleaner: housekeeping.cleaner, producers, certificates })
   const ignored = new IgnoredSettings(logger)
   const topicCreation = new TopicCreation(cluster, settings, ignored, askAsBroker)
-  const passwords = passwordsOf(start, metadata)
+  const { credentials } = metadata
+  const users = new Users({ config, settings, credentials, clusterId: cluster.clusterId, clock, random })
   const signedLogins = openSignedLogins(cluster, start)
   const authorizer = openAuthorizer(config, metadata.acls, logger, clock)
   return {
@@ -388,15 +389,10 @@ async function openCluster(start: Start, { folders, directories, producers, time
     housekeeping,
     ignored,
     topicCreation,
-    passwords,
+    users,
     signedLogins,
     askAsBroker,
   }
-}
-
-function passwordsOf({ config, clock, random }: Start, { credentials }: Metadata): PasswordLogins {
-  const delayMs = () => config.value('connection.failed.authentication.delay.ms')
-  return new PasswordLogins({ credentials, clock, random: random.fork('passwords'), delayMs })
 }
 
 function openGroups(
@@ -414,6 +410,7 @@ function openGroups(
     ...world,
     ...parts,
     authorizer: opened.authorizer,
+    users: opened.users,
     host: start.host,
   })
   stops.push(close)
@@ -423,12 +420,12 @@ function openGroups(
 function openStateMachines(
   start: Start,
   { directories }: OpenStorage,
-  { cluster, housekeeping: { space }, passwords, signedLogins }: OpenCluster,
+  { cluster, housekeeping: { space }, users, signedLogins }: OpenCluster,
   internalTopics: InternalTopics,
 ) {
   const { config, clock, random, logger, limitHits, stops } = start
   const shared = { config, clock, random, logger, limitHits, cluster, internalTopics }
-  const store = new KeyValueStore({ ...shared, directories, space, passwords, signedLogins })
+  const store = new KeyValueStore({ ...shared, directories, space, users, signedLogins })
   stops.push(() => store.close())
   start.backups!.store = store
   const refusesAppends = ({ log }: Partition) => {
@@ -445,22 +442,13 @@ function openStateMachines(
 function contextOf(
   start: Start,
   { directories }: OpenStorage,
-  {
-    cluster,
-    authorizer,
-    settings,
-    housekeeping,
-    ignored,
-    topicCreation,
-    passwords,
-    signedLogins,
-  }: OpenCluster,
+  { cluster, authorizer, settings, housekeeping, ignored, topicCreation, users, signedLogins }: OpenCluster,
   owners: OpenGroups & OpenStateMachines,
 ): BrokerContext {
   const { config, certificates, clock, random, logger, limitHits, stops } = start
   const keys = KeyCounter.open(start, cluster, owners.internalTopics)
   stops.push(() => keys.close())
-  const tokens = new TokenIssuer({ config, cluster, clock, random, logger })
+  const tokens = new TokenIssuer({ config, cluster, users, clock, random, logger })
   stops.push(() => tokens.close())
   const logLevels = new LogLevels(logger)
   for (const written of [settings.shared, settings.own]) ignored.warnOfBroker(written)
@@ -475,7 +463,7 @@ function contextOf(
     logLevels,
     apis: () => advertisedApis(handlers, context),
     cluster,
-    passwords,
+    users,
     signedLogins,
     authorizer,
     tokens,
@@ -513,7 +501,14 @@ async function listen(start: Start, { pool }: OpenStorage, context: BrokerContex
   const { credentials } = context.cluster.metadata
   const onClose = (close: Stop) => stops.push(close)
   const { random, readDocument } = start
-  const forMechanisms = { credentials, tokens: context.tokens, random, readDocument, onClose }
+  const forMechanisms = {
+    credentials,
+    users: context.users,
+    tokens: context.tokens,
+    random,
+    readDocument,
+    onClose,
+  }
   const logins = new Logins({ config, clock, logger, dispatcher, ...forMechanisms })
   const server = new Server({
     config,

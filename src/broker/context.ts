@@ -18,7 +18,6 @@ import type { ApiVersion } from '../protocol/messages/api-versions.ts'
 import type { RequestBudget } from '../protocol/request-budget.ts'
 import type { AnyApi } from '../protocol/schema.ts'
 import type { Authorizer } from '../security/authorizer.ts'
-import type { PasswordLogins } from '../security/password-logins.ts'
 import type { SignedLogins } from '../security/signed-login.ts'
 import type { Cleaner } from '../storage/directory/cleaner.ts'
 import type { LogDirectory } from '../storage/directory/log-directory.ts'
@@ -32,6 +31,7 @@ import type { InternalTopics } from './internal-topics/internal-topics.ts'
 import type { StateMachines } from './internal-topics/state-machines.ts'
 import type { KeyCounter } from './key-counter.ts'
 import type { KeyValueStore } from './kv/key-value-store.ts'
+import type { Users } from './logins/users.ts'
 import type { Throttle } from './quotas/throttle.ts'
 import type { AckDeadlines } from './requests/ack-deadlines.ts'
 import type { LimitHits } from './requests/limit-hits.ts'
@@ -62,8 +62,7 @@ export interface BrokerContext {
   /** Decides what clients may do. Undefined if everyone may do everything. */
   readonly authorizer: Authorizer | undefined
   readonly tokens: TokenIssuer
-  /** Checks the passwords of clients that log in over HTTP or to the key-value store. */
-  readonly passwords: PasswordLogins
+  readonly users: Users
   readonly signedLogins: SignedLogins
   readonly directories: readonly LogDirectory[]
   readonly space: DiskSpace
@@ -144,7 +143,6 @@ export interface LoginResponse {
 export interface LoginDialog {
   /** Whether the client has logged in with a delegation token. */
   readonly isByToken: boolean
-  readonly userId?: string | undefined
   /** Begins a login with a mechanism. */
   handshake(mechanism: string, version: number): Promise<HandshakeResponse>
   /** Takes in a message of the login. */
@@ -160,7 +158,7 @@ export interface Session {
   readonly clientHost: string
   /** The user whose quotas apply to this client. */
   readonly user: string
-  /** The id of the user, if the client has proved a password that the cluster stores. */
+  /** See `UserIdentity`. Missing on a listener without SASL. */
   readonly userId?: string | undefined
   /** How clients log in. Missing if the listener has no logins. */
   readonly login?: LoginDialog | undefined

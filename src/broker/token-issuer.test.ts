@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { accessController } from '../../test/support/access-controller.ts'
 import { ManualClock } from '../../test/support/manual-clock.ts'
+import { usersOf } from '../../test/support/users.ts'
 import { silentLogger } from '../base/logger.ts'
 import { SeededRandom } from '../base/random.ts'
 import { Metadata } from '../cluster/metadata/metadata.ts'
@@ -22,7 +23,14 @@ function openIssuer(key: string | null = 'a secret') {
   }
   const config = loadConfig({ overrides })
   const random = new SeededRandom(1)
-  const issuer = new TokenIssuer({ config, cluster, clock, random, logger: silentLogger })
+  const issuer = new TokenIssuer({
+    config,
+    cluster,
+    users: usersOf(config, metadata),
+    clock,
+    random,
+    logger: silentLogger,
+  })
   return { issuer, cluster, clock }
 }
 

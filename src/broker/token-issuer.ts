@@ -12,10 +12,11 @@ import type { ClusterAdmin } from '../cluster/admin.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { AccessChange } from '../cluster/metadata/access-records.ts'
 import { KafkaError } from '../protocol/errors.ts'
-import type { DelegationToken } from '../security/delegation-tokens.ts'
+import type { DelegationToken, TokenParties } from '../security/delegation-tokens.ts'
 import type { ScramAccount } from '../security/sasl/scram.ts'
 import { TokenSecrets } from '../security/token-secrets.ts'
 import { expiringToken, isExpired, newToken, renewedToken, type TokenTimes } from '../security/token-terms.ts'
+import type { Users } from './logins/users.ts'
 import type { SettingsReader } from './settings/broker-settings.ts'
 
 export interface TokenIssuerOptions {
@@ -23,6 +24,7 @@ export interface TokenIssuerOptions {
   readonly cluster: Pick<Cluster, 'metadata' | 'isController'> & {
     readonly admin: Pick<ClusterAdmin, 'changeAccess'>
   }
+  readonly users: Users
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
@@ -64,11 +66,7 @@ export class TokenIssuer {
   }
 
   /** Creates a token. The owner, the requester and the renewers are principals such as `User:alice`. */
-  async create(
-    people: Pick<DelegationToken, 'owner' | 'requester' | 'renewers'>,
-    lifetimeMs: number,
-    requesterId?: string,
-  ): Promise<IssuedToken> {
+  async create(people: TokenParties, lifetimeMs: number, requesterId?: string): Promise<IssuedToken> {
     const secrets = this.#requireSecrets()
     const { cluster, clock, random, logger } = this.#options
     const tokenId = newTokenId(random)
@@ -78,7 +76,7 @@ export class TokenIssuer {
     if (tokens.limitExceededBy(token)) await this.#removeExpired()
     await cluster.admin.changeAccess(() => {
       // The user may have been deleted while this change has waited for its turn.
-      if (credentials.isDeleted({ user, userId: requesterId }))
+      if (credentials.isRevoked({ user, userId: requesterId }))
         throw new KafkaError('DELEGATION_TOKEN_AUTHORIZATION_FAILED')
       const limit = tokens.limitExceededBy(token)
       if (limit) {
@@ -110,21 +108,19 @@ export class TokenIssuer {
 
   /** Returns the owner of a token as somebody who can log in with it. */
   async findAccount(tokenId: string, mechanism: number): Promise<ScramAccount | undefined> {
-    const { cluster, clock } = this.#options
+    const { cluster, users, clock } = this.#options
     const findValid = () => {
       const found = cluster.metadata.tokens.find(tokenId)
       return found && !isExpired(found, clock.wall()) ? found : undefined
     }
-    if (!this.#secrets || !findValid()) return undefined
+    const found = findValid()
+    if (!this.#secrets || !found || found.jaasUsers?.some(name => !users.hasJaasUser(name))) return undefined
+    const user = found.owner.slice(USER_PREFIX.length)
+    const isRevoked = () => findValid() === undefined
     const logIn = () => {
       const token = findValid()
       return (
-        token && {
-          user: token.owner.slice(USER_PREFIX.length),
-          isByToken: true,
-          expiresAt: token.expiresAt,
-          isRevoked: () => findValid() === undefined,
-        }
+        token && { user, userId: users.idOf(user), isByToken: true, expiresAt: token.expiresAt, isRevoked }
       )
     }
     return { logIn, credential: await this.#secrets.credentialOf(tokenId, mechanism) }

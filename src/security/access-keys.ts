@@ -15,6 +15,8 @@ export const ACCESS_KEY_TYPE = 'AccessKey'
 
 export interface AccessKey {
   readonly user: string
+  /** If so, a broker whose `sasl.jaas.config` lacks the user refuses the key. */
+  readonly isJaasUser: boolean
   readonly createdAt: number
   /**
    * Random bytes that stand in for the setting, in a cluster without it. Such a key counts only while there

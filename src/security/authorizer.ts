@@ -10,6 +10,7 @@ import type { Owner } from '../base/owner-quota.ts'
 import { shortened } from '../protocol/errors.ts'
 import { type Acl, nameOf, Operation, Permission, ResourceType } from './acl.ts'
 import { type Acls, type PatternIndex, type Rule, WILDCARD } from './acls.ts'
+import type { UserIdentity } from './credentials.ts'
 import type { Attempt, RefusalLog, Verdict } from './refusal-log.ts'
 
 /** The number of refusals for each type of resource, before there was any. */
@@ -27,10 +28,7 @@ export interface AuthorizerSettings {
 }
 
 /** The client that wants to do something. */
-export interface Principal {
-  readonly user: string
-  /** The id of a user whom the cluster stores. Keep it with the name: the principal ends with that user. */
-  readonly userId?: string | undefined
+export interface Principal extends UserIdentity {
   /** The client's address. It may begin with a slash, as in Kafka's responses. */
   readonly host: string
 }

@@ -29,6 +29,27 @@ export interface ScramCredential {
  */
 export const DECOY_SECRET = { user: '', mechanism: 0 } as const
 
+/**
+ * Who vouches for a user: the cluster, `sasl.jaas.config`, or an identity provider or certificate authority.
+ */
+export type UserSource = 'stored' | 'jaas' | 'external'
+
+export interface UserIdentity {
+  readonly user: string
+  /** See `Credentials.idOf`. Keep it with the name: whatever carries it ends with that user. */
+  readonly userId?: string | undefined
+}
+
+export function sourceOfUser(userId: string): UserSource {
+  if (userId.startsWith('jaas:')) return 'jaas'
+  return userId.startsWith('external:') ? 'external' : 'stored'
+}
+
+/** Returns the id of a user whom the cluster does not store. The id of a stored user has no colon. */
+export function unstoredUserId(source: Exclude<UserSource, 'stored'>, revocations = 0): string {
+  return `${source}:${revocations}`
+}
+
 const SALT_BITS = 130
 const SALT_BYTES = 17
 
@@ -37,6 +58,7 @@ export class Credentials {
   readonly #users = new Map<string, Map<number, ScramCredential>>()
   /** The credential that was stored last, by mechanism. */
   readonly #newest = new Map<number, ScramCredential>()
+  readonly #revocations = new Map<string, number>()
   #decoySecret: Buffer | undefined
   /** Number of changes since the start of this broker. */
   changes = 0
@@ -47,6 +69,11 @@ export class Credentials {
 
   get count(): number {
     return this.#users.size
+  }
+
+  /** How often an administrator has revoked each name. */
+  get revocations(): ReadonlyMap<string, number> {
+    return this.#revocations
   }
 
   /** Whether the cluster has ever had a user. */
@@ -63,17 +90,19 @@ export class Credentials {
   }
 
   /**
-   * Returns the id that tells a user from earlier and later ones with the same name. A new password keeps it.
-   * It is empty for a user from an import or an earlier build, and undefined if there is no such user.
+   * Returns the id that tells a user from earlier and later ones with the same name. A new password keeps it,
+   * and a revocation replaces it. That of a stored user is empty after an import or from an earlier build,
+   * and undefined if there is no such user.
    */
-  idOf(user: string): string | undefined {
+  idOf(user: string, source: UserSource = 'stored'): string | undefined {
+    if (source !== 'stored') return unstoredUserId(source, this.#revocations.get(user))
     const credentials = this.#users.get(user)
     return credentials && (credentials.values().next().value!.userId ?? '')
   }
 
-  /** Returns whether a user has been deleted since it had this id, even if its name is in use again. */
-  isDeleted({ user, userId }: { user: string; userId?: string | undefined }): boolean {
-    return userId !== undefined && this.idOf(user) !== userId
+  /** Returns whether a user was deleted or revoked since it had this id, even if its name is in use again. */
+  isRevoked({ user, userId }: UserIdentity): boolean {
+    return userId !== undefined && this.idOf(user, sourceOfUser(userId)) !== userId
   }
 
   /**
@@ -89,6 +118,12 @@ export class Credentials {
       serverKey: keyFor('server key'),
       iterations: this.#newest.get(mechanism)?.iterations ?? SCRAM_ITERATIONS.min,
     }
+  }
+
+  replayRevocations(user: string, count: number | null): void {
+    this.changes++
+    if (count === null) this.#revocations.delete(user)
+    else this.#revocations.set(user, count)
   }
 
   replay(user: string, mechanism: number, credential: ScramCredential | null): void {

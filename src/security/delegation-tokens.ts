@@ -9,12 +9,16 @@ export interface DelegationToken {
   readonly owner: string
   readonly requester: string
   readonly renewers: readonly string[]
+  /** The names of the owner and the requester, if they are JAAS users. A broker that lacks one refuses it. */
+  readonly jaasUsers?: readonly string[]
   /** Times in milliseconds since 1970. */
   readonly issuedAt: number
   readonly expiresAt: number
   /** Time after which the token cannot be renewed any more. */
   readonly endsAt: number
 }
+
+export type TokenParties = Pick<DelegationToken, 'owner' | 'requester' | 'renewers' | 'jaasUsers'>
 
 const TOKENS_MAX = 10_000
 const BYTES_MAX = { token: 16 << 10, user: 1 << 20, cluster: 16 << 20 } as const
@@ -76,9 +80,9 @@ function holdersOf({ owner, requester }: DelegationToken): Set<string> {
   return new Set([owner, requester])
 }
 
-function sizeOf({ owner, requester, renewers }: DelegationToken): number {
+function sizeOf({ owner, requester, renewers, jaasUsers = [] }: DelegationToken): number {
   let bytes = OVERHEAD_BYTES.token
-  for (const name of [owner, requester, ...renewers])
+  for (const name of [owner, requester, ...renewers, ...jaasUsers])
     bytes += OVERHEAD_BYTES.principal + Buffer.byteLength(name)
   return bytes
 }

@@ -4,6 +4,7 @@
  *
  * Invariant: both are bounded, and what is dropped only ever ends tokens. It never revives one.
  */
+import type { UserSource } from './credentials.ts'
 
 /** Number of keys that a broker has. It makes one for the first login after each start. */
 const KEYS_MAX = 16
@@ -22,9 +23,11 @@ export interface Logouts {
   readonly listed: readonly Logout[]
 }
 
-/** Returns the name under which logouts are kept. A user of `sasl.jaas.config` has no id. */
-export function accountName(user: string, userId: string | undefined): string {
-  return `${userId === undefined ? 'jaas' : 'user'}:${user}`
+/**
+ * Returns the name under which logouts are kept. Deleting a stored user must not revive a namesake's tokens.
+ */
+export function accountName(user: string, source: UserSource): string {
+  return `${source}:${user}`
 }
 
 export class LoginRecords {

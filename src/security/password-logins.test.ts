@@ -3,7 +3,7 @@ import { ManualClock } from '../../test/support/manual-clock.ts'
 import { SeededRandom } from '../base/random.ts'
 import { Credentials, credentialFrom, ScramMechanism, saltPassword } from './credentials.ts'
 import { TooManyLoginsError } from './login-throttle.ts'
-import { PasswordLogins } from './password-logins.ts'
+import { PasswordLogins, readBasic } from './password-logins.ts'
 
 const DELAY_MS = 100
 const HOST = '10.0.0.1'
@@ -89,12 +89,11 @@ test.each([
   expect((await Promise.all(attempts)).map(({ isRight }) => isRight)).toEqual([false, false])
 })
 
-test('reads the name and the password from a header of HTTP', async () => {
-  const { logins } = await loginsWith('alice', 'se:cret')
+test('reads the name and the password from a header of HTTP', () => {
   const header = (text: string) => `Basic ${Buffer.from(text).toString('base64')}`
-  expect(await logins.userOf(header('alice:se:cret'), { host: HOST })).toBe('alice')
+  expect(readBasic(header('alice:se:cret'))).toEqual({ user: 'alice', password: 'se:cret' })
   for (const wrong of [undefined, '', 'Basic', 'Bearer abc', header('alice'), header(':x')])
-    expect(await logins.userOf(wrong, { host: HOST })).toBeUndefined()
+    expect(readBasic(wrong)).toBeUndefined()
 })
 
 test('a login does not shorten the delays of an attacker at the same address', async () => {

@@ -58,28 +58,16 @@ export class PasswordLogins {
   }
 
   /**
-   * Returns the user whose name and password are in a header `authorization` (RFC 7617). Returns undefined if
-   * the password is wrong, or if the header has none.
-   */
-  async userOf(authorization: string | undefined, origin: LoginOrigin): Promise<string | undefined> {
-    const login = readBasic(authorization)
-    return login && (await this.isRight(login.user, login.password, origin)) ? login.user : undefined
-  }
-
-  /**
-   * Returns whether a user has a password. Throws a
-   * `TooManyLoginsError` if it does not even look. A `configured` credential for SHA-256 takes the place of
-   * the one that the cluster stores.
+   * Returns whether a password fits the credential that `find` returns, both before and after the check.
+   * Throws a `TooManyLoginsError` if it does not even look.
    */
   async isRight(
     user: string,
     password: string,
     { host, connectionId }: LoginOrigin,
-    configured?: ScramCredential,
+    find = () => findCredential(this.#options.credentials, user),
   ): Promise<boolean> {
     const { credentials } = this.#options
-    const find = () =>
-      configured ? ([ScramMechanism.SHA_256, configured] as const) : findCredential(credentials, user)
     const [mechanism = ScramMechanism.SHA_256, credential] = find() ?? []
     const compared = credential ?? credentials.decoyFor(user, mechanism)
     const fingerprint = hmac('sha256', compared.storedKey, JSON.stringify([user, password])).toString(

@@ -5,15 +5,15 @@
  *
  * Each broker signs with an Ed25519 key that exists only in its memory. The metadata has the public keys, so
  * all brokers accept a token, also after a restart. The signature covers two things that are not in the
- * token: a purpose, so that one service does not accept the tokens of another, and the user's credential, so
- * that a token ends with the password and with the user.
+ * token: a purpose, so that one service does not accept the tokens of another, and the user's id and
+ * credential, so that a token ends with the password and with the user.
  *
  * Invariant: nothing that a broker stores or sends to another broker can sign a token.
  */
 import type { Clock } from '../base/clock.ts'
 import { setNewest } from '../base/collections/bounded-map.ts'
 import type { Random } from '../base/random.ts'
-import type { ScramCredential } from './credentials.ts'
+import { type ScramCredential, sourceOfUser } from './credentials.ts'
 import { crypto, fingerprint } from './hashes.ts'
 import { accountName, type LoginRecords, type Logout } from './login-records.ts'
 
@@ -30,6 +30,7 @@ const VERIFIED_MAX = 10_000
 /** What a token is valid for. */
 export interface LoginScope {
   readonly purpose: string
+  readonly userId: string
   /** Undefined for a user without a password. */
   readonly credential: ScramCredential | undefined
 }
@@ -108,13 +109,13 @@ export class SignedLogins {
     return true
   }
 
-  isLoggedOut(login: SignedLogin, { credential }: LoginScope): boolean {
-    return this.#options.records.isLoggedOut(accountName(login.user, credential?.userId), login)
+  isLoggedOut(login: SignedLogin, { userId }: LoginScope): boolean {
+    return this.#options.records.isLoggedOut(accountName(login.user, sourceOfUser(userId)), login)
   }
 
   /** Revokes a verified token on all brokers. Rejects if the metadata cannot be written. */
-  logOut({ user, id, issuedAt }: SignedLogin, { credential }: LoginScope): Promise<void> {
-    return this.#options.revoke(accountName(user, credential?.userId), { id, issuedAt })
+  logOut({ user, id, issuedAt }: SignedLogin, { userId }: LoginScope): Promise<void> {
+    return this.#options.revoke(accountName(user, sourceOfUser(userId)), { id, issuedAt })
   }
 
   async #publish(publicKey: string): Promise<void> {
@@ -133,6 +134,6 @@ function newKeys(random: Random) {
   return { privateKey, publicKey: privateKey.export({ format: 'jwk' }).x! }
 }
 
-function messageOf(text: string, { purpose, credential }: LoginScope): string {
-  return JSON.stringify([text, purpose, credential?.userId, credential?.storedKey.toString('base64')])
+function messageOf(text: string, { purpose, userId, credential }: LoginScope): string {
+  return JSON.stringify([text, purpose, userId, credential?.storedKey.toString('base64')])
 }

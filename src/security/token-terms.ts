@@ -5,7 +5,7 @@
  * goes beyond it. Error codes are Kafka's.
  */
 import { KafkaError } from '../protocol/errors.ts'
-import type { DelegationToken } from './delegation-tokens.ts'
+import type { DelegationToken, TokenParties } from './delegation-tokens.ts'
 
 export interface TokenTimes {
   /** The longest time from the creation of a token to its end. */
@@ -16,7 +16,7 @@ export interface TokenTimes {
 
 /** Creates a token. The client can ask for a shorter lifetime than the longest, or for none with −1. */
 export function newToken(
-  people: Pick<DelegationToken, 'owner' | 'requester' | 'renewers'>,
+  people: TokenParties,
   lifetimeMs: number,
   { lifetimeMsMax, renewalMsMax }: TokenTimes,
   now: number,

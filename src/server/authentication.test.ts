@@ -1,12 +1,10 @@
 import { expect, test } from 'vitest'
+import { usersOf } from '../../test/support/users.ts'
 import type { HttpError } from '../base/http/http.ts'
 import { silentLogger } from '../base/logger.ts'
-import { NodeClock } from '../base/node/node-clock.ts'
-import { SeededRandom } from '../base/random.ts'
 import { SettingsInForce } from '../broker/settings/in-force.ts'
 import { loadConfig } from '../broker/settings/load.ts'
 import { Metadata } from '../cluster/metadata/metadata.ts'
-import { PasswordLogins } from '../security/password-logins.ts'
 import { authenticateAsListener } from './authentication.ts'
 
 const [LOCAL, REMOTE] = ['::ffff:127.0.0.1', '10.0.0.9']
@@ -35,23 +33,15 @@ test.each([
   async (listeners, more, clientHost, outcome) => {
     const config = loadConfig({ overrides: { listeners, ...more } })
     const metadata = new Metadata()
-    const { credentials } = metadata
-    const passwords = new PasswordLogins({
-      credentials,
-      clock: new NodeClock(),
-      random: new SeededRandom(1),
-      delayMs: () => 0,
-    })
     const context = {
       config,
       settings: new SettingsInForce(config, metadata),
       logger: silentLogger,
-      passwords,
-      cluster: { metadata },
+      users: usersOf(config, metadata),
     }
     const authenticated = authenticateAsListener(
       { clientHost, header: () => undefined },
-      { context, jaas: { find: () => undefined }, logins: { checkToken: async () => undefined } },
+      { context, logins: { checkToken: async () => undefined } },
     )
     expect(
       await authenticated.then(

@@ -9,56 +9,49 @@ import { HttpError, type HttpRequest } from '../base/http/http.ts'
 import { CERTIFICATE_SUBJECT } from '../base/rpc.ts'
 import type { Broker } from '../broker/broker.ts'
 import { ANONYMOUS, type BrokerContext } from '../broker/context.ts'
-import { admissionOf, admitsStoredUser, userOfCertificate } from '../broker/logins/admission.ts'
+import { admissionOf, userOfCertificate } from '../broker/logins/admission.ts'
+import type { Account } from '../broker/logins/users.ts'
 import { CLUSTER_NAME, Operation, ResourceType } from '../security/acl.ts'
-import type { ScramCredential } from '../security/credentials.ts'
+import { sourceOfUser, unstoredUserId } from '../security/credentials.ts'
 import { TooManyLoginsError } from '../security/login-throttle.ts'
 import { loginOriginOf, readBasic } from '../security/password-logins.ts'
 import { json } from '../services/router.ts'
 import type { Caller } from '../services/service.ts'
-import type { JaasCredentials } from './jaas-credentials.ts'
 
 type Credentials = Pick<HttpRequest, 'header' | 'clientHost'>
 
 export interface Authenticator extends Pick<Broker, 'logins'> {
-  readonly jaas: Pick<JaasCredentials, 'find'>
-  readonly context: Pick<BrokerContext, 'config' | 'logger' | 'passwords' | 'settings'> & {
-    readonly cluster: Pick<BrokerContext['cluster'], 'metadata'>
-  }
+  readonly context: Pick<BrokerContext, 'config' | 'logger' | 'users' | 'settings'>
 }
 
 const CHALLENGE = { 'www-authenticate': 'Basic realm="loggerhead", charset="UTF-8"' }
 const TOKEN_CHALLENGE = { 'www-authenticate': 'Bearer realm="loggerhead"' }
 
 /**
- * Throws an `HttpError` with status 401 if a password is wrong, and with 429 if the client has guessed too
- * often. `configured` is the user's credential from `sasl.jaas.config`.
+ * Returns the account of a password. Throws an `HttpError` with status 401 if it is wrong, with 429 if the
+ * client has guessed too often, and with 403 if the listeners take passwords, but not this one.
  */
 export async function requirePassword(
-  {
-    user,
-    password,
-    configured,
-  }: { user: string; password: string; configured?: ScramCredential | undefined },
+  login: { user: string; password: string },
   { header, clientHost: host }: Credentials,
-  { logger, passwords }: Pick<BrokerContext, 'logger' | 'passwords'>,
-): Promise<void> {
-  const origin = loginOriginOf(header, host)
-  const isRight = await passwords.isRight(user, password, origin, configured).catch(error => {
+  context: Authenticator['context'],
+): Promise<Account> {
+  const account = await context.users.checkPassword(login, loginOriginOf(header, host)).catch(error => {
     if (!(error instanceof TooManyLoginsError)) throw error
     throw new HttpError(json(429, { error: 'too many wrong passwords: try again later' }))
   })
-  if (isRight) return
-  const fields = { event: 'login-failed', client: host }
-  logger.limited(`http-login ${host}`, fields, 'a login over HTTP has failed')
-  throw new HttpError(json(401, { error: 'the name or the password is wrong' }, CHALLENGE))
+  if (!account) {
+    const fields = { event: 'login-failed', client: host }
+    context.logger.limited(`http-login ${host}`, fields, 'a login over HTTP has failed')
+    throw new HttpError(json(401, { error: 'the name or the password is wrong' }, CHALLENGE))
+  }
+  if (account.isAdmitted || admissionOf(host, context).withPasswords.length === 0) return account
+  const error = `${login.user} has no password for any of sasl.enabled.mechanisms: ask an administrator to set one`
+  throw new HttpError(json(403, { error }))
 }
 
-/** Throws an `HttpError` with status 403. Check the password first, or strangers learn which users exist. */
-export function requireAdmittedUser(user: string, host: string, context: Authenticator['context']): void {
-  if (admitsStoredUser(admissionOf(host, context), user, context.cluster.metadata.credentials)) return
-  const error = `${user} has no password for any of sasl.enabled.mechanisms: ask an administrator to set one`
-  throw new HttpError(json(403, { error }))
+export function callerOf({ user, userId }: Account, host: string): Caller {
+  return { user, userId, host, proof: sourceOfUser(userId) === 'jaas' ? 'jaas' : 'password' }
 }
 
 /** Returns the name and password that a client has sent. Throws an `HttpError` with status 401. */
@@ -82,7 +75,7 @@ export async function authenticateAsListener(
   broker: Authenticator,
   port?: string,
 ): Promise<Caller> {
-  const { context, logins, jaas } = broker
+  const { context, logins } = broker
   const host = request.clientHost
   const { reachable, withPasswords, withTokens, withCertificates, isOpen } = admissionOf(host, context)
   if (context.config.listeners.length === 0)
@@ -92,18 +85,12 @@ export async function authenticateAsListener(
   if (isOpen) return { user: ANONYMOUS, host, proof: 'none' }
   if (port !== undefined && request.header('authorization') === undefined) {
     const user = userOfCertificate({ subject: request.header(CERTIFICATE_SUBJECT), host, port }, context)
-    if (user !== undefined) return { user, host, proof: 'certificate' }
+    if (user !== undefined)
+      return { user, userId: context.users.idOf(user, 'external'), host, proof: 'certificate' }
   }
   const token = bearerTokenOf(request)
-  if (withPasswords.length > 0 && (token === undefined || withTokens.length === 0)) {
-    const login = requireBasic(request)
-    const configured = await jaas.find(login.user, withPasswords)
-    await requirePassword({ ...login, configured }, request, context)
-    if (configured) return { user: login.user, host, proof: 'jaas' }
-    requireAdmittedUser(login.user, host, context)
-    const userId = context.cluster.metadata.credentials.idOf(login.user) ?? ''
-    return { user: login.user, userId, host, proof: 'password' }
-  }
+  if (withPasswords.length > 0 && (token === undefined || withTokens.length === 0))
+    return callerOf(await requirePassword(requireBasic(request), request, context), host)
   if (withTokens.length === 0) {
     const remedy =
       port === undefined || withCertificates.length === 0
@@ -113,34 +100,35 @@ export async function authenticateAsListener(
   }
   for (const { name } of token === undefined ? [] : withTokens) {
     const user = await logins.checkToken(name, token!)
-    if (user !== undefined) return { user, host, proof: 'oauth' }
+    if (user !== undefined)
+      return { user, userId: context.users.idOf(user, 'external'), host, proof: 'oauth' }
   }
   throw new HttpError(json(401, { error: 'log in with a valid bearer token' }, TOKEN_CHALLENGE))
 }
 
 /** Returns whether `authenticateAsListener` could return a caller again, as far as this broker can tell. */
 export function canLogIn(
-  { user, userId = '', host, proof }: Pick<Caller, 'user' | 'host'> & Partial<Caller>,
-  { context, jaas }: Authenticator,
+  { user, userId, host, proof }: Pick<Caller, 'user' | 'host'> & Partial<Caller>,
+  context: Authenticator['context'],
 ): boolean {
-  if (proof === 'password') return !context.cluster.metadata.credentials.isDeleted({ user, userId })
-  if (proof === 'jaas') return jaas.find(user, admissionOf(host, context).withPasswords) !== undefined
-  return proof !== 'none' || admissionOf(host, context).isOpen
+  if (proof === 'none') return admissionOf(host, context).isOpen && !context.users.hasEnded({ user, userId })
+  // Earlier builds stored no id. Such a caller has the first one of its name.
+  userId ??= proof === 'password' ? '' : unstoredUserId(proof === 'jaas' ? 'jaas' : 'external')
+  return !context.users.hasEnded({ user, userId })
 }
 
 /**
  * Throws an `HttpError` unless the client may read the metrics. While the broker checks access rules, it
- * needs the right to describe the cluster.
+ * needs the right to describe the cluster. If no listener takes passwords, a stored one counts all the same:
+ * it was made for the scraper.
  */
 export async function authorizeMetrics(
   request: Credentials,
-  context: Pick<BrokerContext, 'authorizer' | 'config' | 'logger' | 'passwords'>,
+  context: Authenticator['context'] & Pick<BrokerContext, 'authorizer'>,
 ): Promise<void> {
   const { authorizer, config } = context
   if (!authorizer || config.value('loggerhead.http.metrics.public')) return
-  const login = requireBasic(request)
-  await requirePassword(login, request, context)
-  const client = { user: login.user, host: request.clientHost }
+  const client = callerOf(await requirePassword(requireBasic(request), request, context), request.clientHost)
   const right = [Operation.DESCRIBE, ResourceType.CLUSTER, CLUSTER_NAME] as const
   if (authorizer.allows(client, ...right)) return
   authorizer.noteRefusal(client, ...right)

@@ -25,7 +25,6 @@ import type {
 } from '../services/service.ts'
 import { authenticateAsListener, canLogIn } from './authentication.ts'
 import { consoleModeOf } from './health-port.ts'
-import { JaasCredentials } from './jaas-credentials.ts'
 import { sessionsOf } from './sessions.ts'
 
 /** The ways from one service to the others. */
@@ -49,8 +48,7 @@ export function serviceHostOf(
   broker: Broker,
   port: Port | undefined,
 ): ServiceHost<never> {
-  const { context, logins } = broker
-  const authenticator = { context, logins, jaas: new JaasCredentials(context.config, broker.clusterId) }
+  const { context } = broker
   return {
     ...shared,
     name,
@@ -63,10 +61,10 @@ export function serviceHostOf(
     allowsFaults: broker.allowsFaults,
     faultsFor: (operation, bucket) => context.interceptor?.faultsFor?.(operation, bucket),
     noteLimit: setting => context.limitHits.note<string>(setting),
-    authenticate: (request, via) => authenticateAsListener(request, authenticator, via ?? port?.name),
-    canLogIn: caller => canLogIn(caller, authenticator),
-    userIdOf: user => context.cluster.metadata.credentials.idOf(user),
-    sessions: sessionsOf(name, authenticator),
+    authenticate: (request, via) => authenticateAsListener(request, broker, via ?? port?.name),
+    canLogIn: caller => canLogIn(caller, context),
+    userIdOf: user => context.users.idOf(user),
+    sessions: sessionsOf(name, broker),
     get needsLogin() {
       return admissionPolicyOf(context).needsLogin
     },
@@ -103,13 +101,13 @@ type Rights = 'authorize' | 'allows' | 'authorizeBlobLog' | 'accessKeys' | 'hasL
 
 function rightsOf({ context }: Broker): Pick<ServiceHost, Rights> {
   // A request or a stream may outlast its user, whose ACLs remain.
-  const { credentials } = context.cluster.metadata
+  const { users } = context
   const check = (
     principal: Principal,
     { operation, resource, isOnBlobLog }: RequiredRight,
     isQuiet: boolean,
   ) => {
-    if (credentials.isDeleted(principal)) return false
+    if (users.hasEnded(principal)) return false
     const asking = askingOf(context, principal)
     if (isOnBlobLog) return isGrantedByRules(asking, operation, resource.name, isQuiet)
     return (isQuiet ? isAllowed : isGranted)(asking, operation, resource.type, resource.name)
@@ -118,7 +116,7 @@ function rightsOf({ context }: Broker): Pick<ServiceHost, Rights> {
     authorize: (principal, right) => check(principal, right, false),
     allows: (principal, right) => check(principal, right, true),
     authorizeBlobLog: (principal, ...rest) =>
-      !credentials.isDeleted(principal) && isGrantedByRules(askingOf(context, principal), ...rest),
+      !users.hasEnded(principal) && isGrantedByRules(askingOf(context, principal), ...rest),
     accessKeys: {
       areNeeded: () => context.cluster.metadata.accessKeys.size > 0 || admissionPolicyOf(context).isProtected,
       areFree: () => !admissionPolicyOf(context).isProtected,

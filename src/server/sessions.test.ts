@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { signedLoginsOn } from '../../test/support/signed-logins.ts'
+import { usersOf } from '../../test/support/users.ts'
 import { loadConfig } from '../broker/settings/load.ts'
 import { Metadata } from '../cluster/metadata/metadata.ts'
 import { sessionsOf } from './sessions.ts'
@@ -12,7 +13,7 @@ function sessionsWith(metadata: Metadata, nodeId: number) {
     config,
     settings: config,
     signedLogins: signedLoginsOn(metadata.logins, { wall: () => 0 }, nodeId),
-    cluster: { metadata },
+    users: usersOf(config, metadata),
   }
   return sessionsOf('bus', { context } as never)
 }

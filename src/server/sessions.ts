@@ -9,9 +9,8 @@
  */
 import { HttpError } from '../base/http/http.ts'
 import { ANONYMOUS, type BrokerContext } from '../broker/context.ts'
-import { admissionOf, admitsStoredUser } from '../broker/logins/admission.ts'
+import { admissionOf } from '../broker/logins/admission.ts'
 import type { Principal } from '../security/authorizer.ts'
-import { findCredential } from '../security/password-logins.ts'
 import { readLogin } from '../security/signed-login.ts'
 import { json } from '../services/router.ts'
 import type { Sessions } from '../services/service.ts'
@@ -19,40 +18,34 @@ import {
   type Authenticator,
   authenticateAsListener,
   bearerTokenOf,
-  requireAdmittedUser,
+  callerOf,
   requirePassword,
 } from './authentication.ts'
 
 export function sessionsOf(service: string, broker: Authenticator & { context: BrokerContext }): Sessions {
-  const { context, jaas } = broker
-  const { signedLogins } = context
+  const { context } = broker
+  const { signedLogins, users } = context
   const purpose = `session of the service ${service}`
 
-  async function accountOf(user: string, clientHost: string) {
-    const admission = admissionOf(clientHost, context)
-    const { withPasswords } = admission
-    if (withPasswords.length === 0) return undefined
-    const configured = await jaas.find(user, withPasswords)
-    const { credentials } = context.cluster.metadata
-    const stored = admitsStoredUser(admission, user, credentials)
-      ? findCredential(credentials, user)
-      : undefined
-    const credential = configured ?? stored?.[1]
-    return { configured, scope: credential && { purpose, credential } }
+  const takesPasswords = (host: string) => admissionOf(host, context).withPasswords.length > 0
+
+  async function sessionScope(user: string, host: string) {
+    const account = await users.accountOf(user, host)
+    return account?.isAdmitted ? { ...account, purpose } : undefined
   }
 
   async function ticketScope({ user, host }: Principal, subject: string, lifetimeMs: number) {
     const { withTokens, withCertificates } = admissionOf(host, context)
-    const credential = (await accountOf(user, host))?.scope?.credential
+    const { userId = users.idOf(user, 'external'), credential } = (await sessionScope(user, host)) ?? {}
     if (!credential && withTokens.length + withCertificates.length === 0) return undefined
-    return { purpose: `ticket of the service ${service} ${lifetimeMs} ${subject}`, credential }
+    return { purpose: `ticket of the service ${service} ${lifetimeMs} ${subject}`, userId, credential }
   }
 
   return {
     async issueTicket(principal, subject, lifetimeMs) {
       if (admissionOf(principal.host, context).isOpen) return 'anonymous'
       const scope = await ticketScope(principal, subject, lifetimeMs)
-      if (scope && !context.cluster.metadata.credentials.isDeleted(principal))
+      if (scope && !users.hasEnded(principal))
         return `${lifetimeMs}.${await signedLogins.sign(principal.user, scope)}`
       throw new HttpError(json(403, { error: `the user ${principal.user} can no longer log in` }))
     },
@@ -63,7 +56,7 @@ export function sessionsOf(service: string, broker: Authenticator & { context: B
       const login = readLogin(token)
       const scope = login && (await ticketScope({ user: login.user, host }, subject, Number(lifetimeMs)))
       if (login && scope && signedLogins.verify(login, scope, Number(lifetimeMs)))
-        return { user: login.user, userId: scope.credential?.userId, host }
+        return { user: login.user, userId: scope.userId, host }
       // Without a challenge, a browser does not ask its user for a password.
       throw new HttpError(
         json(401, { error: `the ticket has expired, or is not for ${subject}: get a new one` }),
@@ -71,40 +64,31 @@ export function sessionsOf(service: string, broker: Authenticator & { context: B
     },
 
     methodsFor(clientHost) {
-      const { withPasswords, withTokens } = admissionOf(clientHost, context)
-      return { takesPasswords: withPasswords.length > 0, takesTokens: withTokens.length > 0 }
+      const takesTokens = admissionOf(clientHost, context).withTokens.length > 0
+      return { takesPasswords: takesPasswords(clientHost), takesTokens }
     },
 
-    async open({ user, password }, request) {
-      // If the password changes during its check, the token is bound to the old one, and is worthless.
-      const account = await accountOf(user, request.clientHost)
-      if (!account) throw new HttpError(json(403, { error: 'no listener takes a password from this client' }))
-      await requirePassword({ user, password, configured: account.configured }, request, context)
-      if (!account.configured) requireAdmittedUser(user, request.clientHost, context)
-      if (!account.scope) throw new HttpError(json(401, { error: 'the user is new: log in again' }))
-      return signedLogins.sign(user, account.scope)
+    async open(login, request) {
+      if (!takesPasswords(request.clientHost))
+        throw new HttpError(json(403, { error: 'no listener takes a password from this client' }))
+      const account = await requirePassword(login, request, context)
+      return signedLogins.sign(account.user, { ...account, purpose })
     },
 
     async close(request) {
       const login = readLogin(bearerTokenOf(request) ?? '')
-      const scope = login && (await accountOf(login.user, request.clientHost))?.scope
+      const scope = login && (await sessionScope(login.user, request.clientHost))
       if (scope && signedLogins.verify(login, scope, Infinity)) await signedLogins.logOut(login, scope)
     },
 
     async authenticate(request, lifetimeMs) {
       const host = request.clientHost
       const login = readLogin(bearerTokenOf(request) ?? '')
-      const account = login && (await accountOf(login.user, host))
-      if (!login || !account) return authenticateAsListener(request, broker)
-      const { scope, configured } = account
+      if (!login || !takesPasswords(host)) return authenticateAsListener(request, broker)
+      const scope = await sessionScope(login.user, host)
       if (!scope || !signedLogins.verify(login, scope, lifetimeMs) || signedLogins.isLoggedOut(login, scope))
         throw new HttpError(json(401, { error: 'the session has ended: log in again' }))
-      return {
-        user: login.user,
-        userId: scope.credential.userId,
-        host,
-        proof: configured ? 'jaas' : 'password',
-      }
+      return callerOf(scope, host)
     },
   }
 }

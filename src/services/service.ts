@@ -196,12 +196,12 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
    */
   authenticate(request: Pick<HttpRequest, 'header' | 'clientHost'>, port?: 'http'): Promise<Caller>
   /**
-   * Returns whether a caller of the past could still log in as it did. Nobody can tell that of a token or a
-   * certificate, so it is true for them.
+   * Returns whether a caller of the past could still log in as it did. For the user of an OAuth token or
+   * a certificate, that is true until an administrator revokes it.
    */
   canLogIn(caller: Principal & Partial<Caller>): boolean
   /** Returns `Principal.userId`, for a service that has just authenticated a user by its own means. */
-  userIdOf(user: string): string | undefined
+  userIdOf(user: string): string
   readonly sessions: Sessions
   /**
    * Returns whether the ACLs grant a right, and logs a refusal. `api/rights` names the rights.

@@ -86,7 +86,7 @@ export const PROBES: Record<(typeof STATE_KINDS)[number]['name'], Probe> = {
     find: async ({ admin }) => (await findQuotas(admin, [])).length > 0,
   },
   'users and passwords': {
-    sources: ['record SCRAM_CREDENTIAL', 'record LOGOUTS'],
+    sources: ['record SCRAM_CREDENTIAL', 'record LOGOUTS', 'record REVOCATIONS'],
     create: ({ admin }) => setPassword(admin, 'ann', 'secret', new NodeRandom()),
     find: async ({ admin }) => (await listUsers(admin)).some(({ name }) => name === 'ann'),
   },

@@ -9,7 +9,7 @@ import type { Accounts } from '../../src/kv/access/accounts.ts'
 import { LoginTokens } from '../../src/kv/access/login-tokens.ts'
 import { decodeMessage, encodeMessage } from '../../src/protocol/protobuf/protobuf-message.ts'
 import { credentialFrom, ScramMechanism, saltPassword } from '../../src/security/credentials.ts'
-import { type LoginOrigin, PasswordLogins } from '../../src/security/password-logins.ts'
+import { type LoginOrigin, PasswordLogins, readBasic } from '../../src/security/password-logins.ts'
 import { signedLoginsOn } from './signed-logins.ts'
 
 export class MemoryAccounts implements Accounts {
@@ -71,8 +71,9 @@ export class MemoryAccounts implements Accounts {
     return this.passwords.isRight(user, password, origin)
   }
 
-  userOf(authorization: string, origin: LoginOrigin): Promise<string | undefined> {
-    return this.passwords.userOf(authorization, origin)
+  async userOf(authorization: string, origin: LoginOrigin): Promise<string | undefined> {
+    const login = readBasic(authorization)
+    return login && (await this.hasPassword(login.user, login.password, origin)) ? login.user : undefined
   }
 
   async credentialsOf(password: string) {

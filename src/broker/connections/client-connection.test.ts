@@ -312,7 +312,7 @@ describe('a client is not read', () => {
     expect(peer.isPaused).toBe(false)
     client.receive(produce(2, 900))
     expect(peer.isPaused).toBe(true)
-    client.admit('ann')
+    client.admit({ user: 'ann' })
     for (let i = 0; i < 2; i++) desk.answerOne()
     await peer.answers(2)
     await clock.settle()

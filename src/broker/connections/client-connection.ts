@@ -35,6 +35,7 @@ import type { Address, Connection } from '../../base/network.ts'
 import type { ReceivedBytes } from '../../base/received-bytes.ts'
 import { clipped } from '../../protocol/errors.ts'
 import { FrameAssembler } from '../../protocol/frame.ts'
+import type { UserIdentity } from '../../security/credentials.ts'
 import { ANONYMOUS, type ClientSoftware, type Held, type LoginDialog, type Session } from '../context.ts'
 import type { LoginGate } from '../logins/login-gate.ts'
 import type { EncodedResponse, RequestDispatcher } from '../requests/dispatch.ts'
@@ -122,6 +123,7 @@ export class ClientConnection implements Session, WatchedConnection {
   readonly isInternal = false
   readonly clientHost: string
   user = ANONYMOUS
+  userId: string | undefined
   readonly login: LoginDialog | undefined
   readonly clientPort: number
   readonly advertised: Address
@@ -202,8 +204,9 @@ export class ClientConnection implements Session, WatchedConnection {
   }
 
   /** Notes who has logged in. From now on, requests may be large, and many may wait. */
-  admit(user: string): void {
+  admit({ user, userId }: UserIdentity): void {
     this.user = user
+    this.userId = userId
     this.#assembler.frameBytesMax = this.#options.limits.frameBytesMax
     this.#assembler.limit = 'socket.request.max.bytes'
     if (!this.login || this.isClosed) return
@@ -233,10 +236,6 @@ export class ClientConnection implements Session, WatchedConnection {
     const { length } = this.#slots
     if (this.#suspensions > 0 || this.#started < length || !this.#responses.hasRoom) return true
     return length > 0 && !this.#slots[length - 1]!.handler?.overlaps
-  }
-
-  get userId(): string | undefined {
-    return this.login?.userId
   }
 
   get pendingBytes(): number {

@@ -116,7 +116,7 @@ describe('connections', () => {
     const unfinished = Buffer.alloc(100_000)
     unfinished.writeInt32BE(200_000)
     const tunnels = Array.from({ length: 20 }, () => new FakeConnection('127.0.0.1'))
-    for (const tunnel of tunnels) server.acceptService(tunnel, 'alice', () => 0).data(unfinished)
+    for (const tunnel of tunnels) server.acceptService(tunnel, { user: 'alice' }, () => 0).data(unfinished)
     const [client] = enter('127.0.0.1')
     client!.events.data(unfinished)
     expect([tunnels.at(-1)!.isPaused, client!.connection.isPaused]).toEqual([true, false])

@@ -15,6 +15,7 @@ import { listenOnAll } from '../../base/listen-on-all.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Address, Connection, ConnectionEvents, Listener, Network } from '../../base/network.ts'
 import { ReceivedBytes } from '../../base/received-bytes.ts'
+import type { UserIdentity } from '../../security/credentials.ts'
 import type { ListenerTls } from '../certificates/listener-tls.ts'
 import type { Logins } from '../logins/logins.ts'
 import type { Throttle } from '../quotas/throttle.ts'
@@ -225,7 +226,7 @@ export class Server {
    */
   acceptService(
     connection: Connection,
-    user: string,
+    identity: UserIdentity,
     waitMsOf: ConnectionOptions['waitMsOf'],
   ): ServiceEvents {
     if (!this.isListening) {
@@ -240,7 +241,7 @@ export class Server {
       waitMsOf,
       onSettled() {},
     })
-    client.admit(user)
+    client.admit(identity)
     // A tunnel has no socket whose guard would do this.
     const events = guardEvents(
       () => eventsOf(client),

@@ -35,18 +35,22 @@ const USERS_PER_CHANGE = 200
 function* partsOf(request: CredentialAlterations): Iterable<CredentialAlterations> {
   const deletions = Map.groupBy(request.deletions, ({ name }) => name)
   const upsertions = Map.groupBy(request.upsertions, ({ name }) => name)
-  const users = [...new Set([...deletions.keys(), ...upsertions.keys()])]
+  const revocations = Map.groupBy(request.revocations ?? [], ({ name }) => name)
+  const users = [...new Set([...deletions.keys(), ...upsertions.keys(), ...revocations.keys()])]
   for (let at = 0; at < users.length; at += USERS_PER_CHANGE) {
     const part = users.slice(at, at + USERS_PER_CHANGE)
     yield {
       deletions: part.flatMap(user => deletions.get(user) ?? []),
       upsertions: part.flatMap(user => upsertions.get(user) ?? []),
+      revocations: part.flatMap(user => revocations.get(user) ?? []),
     }
   }
 }
 
 async function alter(request: CredentialAlterations, { broker, session }: RequestContext) {
   const { cluster, random, logger } = broker
+  const { revocations = [] } = request
+  const revoked = new Set(revocations.map(({ name }) => name))
   try {
     // The response has an error for each user, and no place for one about the whole request.
     requireClusterRight({ broker, session }, Operation.ALTER)
@@ -57,12 +61,15 @@ async function alter(request: CredentialAlterations, { broker, session }: Reques
     const altered = await cluster.admin.changeAccess(() => {
       const { credentials } = cluster.metadata
       // A request that has waited behind its user's deletion must not undo it.
-      if (credentials.isDeleted(session)) throw new KafkaError('CLUSTER_AUTHORIZATION_FAILED')
+      if (credentials.isRevoked(session)) throw new KafkaError('CLUSTER_AUTHORIZATION_FAILED')
       return alterCredentials(credentials, request, random)
     })
     for (const { user } of altered.filter(({ error }) => !error)) {
       const fields = { event: 'user-changed', user, by: session.user, client: session.clientHost }
-      logger.info(fields, 'the password of a user was set or deleted')
+      logger.info(
+        fields,
+        revoked.has(user) ? 'a user was revoked' : 'the password of a user was set or deleted',
+      )
     }
     return altered.map(({ user, error }) => ({
       user,
@@ -70,7 +77,9 @@ async function alter(request: CredentialAlterations, { broker, session }: Reques
       errorMessage: error?.message ?? null,
     }))
   } catch (error) {
-    const users = new Set([...request.deletions, ...request.upsertions].map(({ name }) => name))
+    const users = new Set(
+      [...request.deletions, ...request.upsertions, ...revocations].map(({ name }) => name),
+    )
     const outcome = wireErrorOf(error, broker)
     return Array.from(users, user => ({ user, ...outcome }))
   }

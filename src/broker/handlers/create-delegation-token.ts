@@ -7,12 +7,15 @@ import { CreateDelegationToken } from '../../protocol/messages/create-delegation
 import type { Decoded } from '../../protocol/schema.ts'
 import { ACCESS_KEY_TYPE } from '../../security/access-keys.ts'
 import { Operation, ResourceType } from '../../security/acl.ts'
+import { sourceOfUser } from '../../security/credentials.ts'
 import type { RequestContext, Session } from '../context.ts'
 import { createAccessKey, mayCreateKey } from '../logins/access-keys.ts'
 import { isAllowed, isGranted } from '../requests/access.ts'
 import { handler } from '../requests/handler.ts'
 import { isTokenRequestAllowed, principalOf, splitPrincipal, USER_TYPE } from '../requests/token-requests.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
+
+type Request = Decoded<typeof CreateDelegationToken.request.fields>
 
 export const createDelegationToken = handler(CreateDelegationToken, {
   versions: [1, 3],
@@ -23,6 +26,10 @@ export const createDelegationToken = handler(CreateDelegationToken, {
     const isOwn = owner === principalOf(context.session)
     const hasRight = isOwn || isAllowed(context, Operation.CREATE_TOKENS, ResourceType.USER, owner)
     return hasRight && isTokenRequestAllowed(context.session)
+  },
+  async beforeForward(request, context) {
+    // A node that is only a controller has no JAAS users.
+    request.isOwnerJaasUser = isOwnerJaasUser(request, context)
   },
   notes:
     'Needs delegation.token.secret.key. A client that has logged in with a token cannot create another one.',
@@ -35,7 +42,7 @@ export const createDelegationToken = handler(CreateDelegationToken, {
     try {
       const issued =
         request.ownerPrincipalType === ACCESS_KEY_TYPE
-          ? await createAccessKey(context, principalName)
+          ? await createAccessKey(context, principalName, isOwnerJaasUser(request, context))
           : await createToken(request, owner, context)
       const { issuedAt, expiresAt, endsAt } = issued.token
       return {
@@ -55,11 +62,9 @@ export const createDelegationToken = handler(CreateDelegationToken, {
   },
 })
 
-function createToken(
-  { renewers, maxLifetimeMs }: Decoded<typeof CreateDelegationToken.request.fields>,
-  owner: string,
-  context: RequestContext,
-) {
+function createToken(request: Request, owner: string, context: RequestContext) {
+  const { renewers, maxLifetimeMs } = request
+  const { user, userId } = context.session
   const requester = principalOf(context.session)
   if (!isTokenRequestAllowed(context.session)) throw new KafkaError('DELEGATION_TOKEN_REQUEST_NOT_ALLOWED')
   if (owner !== requester && !isGranted(context, Operation.CREATE_TOKENS, ResourceType.USER, owner))
@@ -67,17 +72,23 @@ function createToken(
   if ([splitPrincipal(owner)[0], ...renewers.map(one => one.principalType)].some(type => type !== USER_TYPE))
     throw new KafkaError('INVALID_PRINCIPAL_TYPE')
   const names = renewers.map(renewer => `${USER_TYPE}:${renewer.principalName}`)
-  return context.broker.tokens.create(
-    { owner, requester, renewers: names },
-    maxLifetimeMs,
-    context.session.userId,
-  )
+  const jaasUsers = isOwnerJaasUser(request, context) ? [splitPrincipal(owner)[1]] : []
+  if (owner !== requester && isJaasSession(context.session)) jaasUsers.push(user)
+  return context.broker.tokens.create({ owner, requester, renewers: names, jaasUsers }, maxLifetimeMs, userId)
 }
 
-function ownerOf(
-  request: { readonly ownerPrincipalType: string | null; readonly ownerPrincipalName: string | null },
-  session: Session,
-): string {
+function isJaasSession({ userId }: Session): boolean {
+  return userId !== undefined && sourceOfUser(userId) === 'jaas'
+}
+
+/** A client that sets the field of the request itself only restricts its own token. */
+function isOwnerJaasUser(request: Request, { broker, session }: RequestContext): boolean {
+  const owner = request.ownerPrincipalName || session.user
+  if (owner === session.user) return isJaasSession(session)
+  return request.isOwnerJaasUser || broker.users.sourceOf(owner) === 'jaas'
+}
+
+function ownerOf(request: Request, session: Session): string {
   const { ownerPrincipalType: type, ownerPrincipalName: name } = request
   return name ? `${type}:${name}` : principalOf(session)
 }

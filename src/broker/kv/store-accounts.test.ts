@@ -3,6 +3,7 @@ import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { signedLoginsOn } from '../../../test/support/signed-logins.ts'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
 import { callStore } from '../../../test/support/store-calls.ts'
+import { usersOf } from '../../../test/support/users.ts'
 import { type LogFields, silentLogger } from '../../base/logger.ts'
 import { SeededRandom } from '../../base/random.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
@@ -10,7 +11,6 @@ import { Metadata } from '../../cluster/metadata/metadata.ts'
 import { RangeRequest, RangeResponse } from '../../kv/messages.ts'
 import { bytes, message, type ProtobufFields, string } from '../../protocol/protobuf/protobuf-message.ts'
 import { LoginRecords } from '../../security/login-records.ts'
-import { PasswordLogins } from '../../security/password-logins.ts'
 import { loadConfig } from '../settings/load.ts'
 import { StoreAccounts } from './store-accounts.ts'
 
@@ -58,13 +58,12 @@ test('users and roles are the same on all brokers, and a login on one is valid o
 
 test('the log has the address from which a login has failed', async () => {
   const [clock, random, metadata] = [new ManualClock(), new SeededRandom(1), new Metadata()]
-  const { credentials } = metadata
   const lines: LogFields[] = []
   const accounts = new StoreAccounts({
     ...{ config: loadConfig({}), cluster: { metadata } as Cluster, clock, random },
     logger: { ...silentLogger, limited: (_, fields) => void lines.push(fields) },
     signedLogins: signedLoginsOn(new LoginRecords(), clock),
-    passwords: new PasswordLogins({ credentials, clock, random, delayMs: () => 100 }),
+    users: usersOf(loadConfig({}), metadata, clock),
   })
   const login = `Basic ${Buffer.from('alice:guess').toString('base64')}`
   let outcomes: unknown[] | undefined

@@ -24,17 +24,12 @@ import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import { decodeMessage, encodeMessage, string } from '../../protocol/protobuf/protobuf-message.ts'
 import { credentialFrom, ScramMechanism, saltPassword } from '../../security/credentials.ts'
 import { TooManyLoginsError } from '../../security/login-throttle.ts'
-import type { LoginOrigin, PasswordLogins } from '../../security/password-logins.ts'
+import { type LoginOrigin, readBasic } from '../../security/password-logins.ts'
 import type { SignedLogins } from '../../security/signed-login.ts'
 import type { StoreAccess } from '../../security/store-access.ts'
 import { superUsersOf } from '../access-rules.ts'
-import {
-  admissionOf,
-  admissionPolicyOf,
-  admitsStoredUser,
-  type LoginSettings,
-  userOfCertificate,
-} from '../logins/admission.ts'
+import { admissionOf, admissionPolicyOf, type LoginSettings, userOfCertificate } from '../logins/admission.ts'
+import type { Users } from '../logins/users.ts'
 import { SettingsInForce } from '../settings/in-force.ts'
 import type { Config } from '../settings/load.ts'
 
@@ -44,7 +39,7 @@ export interface StoreAccountsOptions {
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
-  readonly passwords: PasswordLogins
+  readonly users: Users
   readonly signedLogins: SignedLogins
 }
 
@@ -94,9 +89,8 @@ export class StoreAccounts implements Accounts {
 
   admits(host: string, user?: string): boolean {
     if (this.#isPublic && !this.protectsUsers) return true
-    const admission = admissionOf(host, this.#logins)
-    const { credentials } = this.#options.cluster.metadata
-    return admission.isOpen || (user !== undefined && admitsStoredUser(admission, user, credentials))
+    if (admissionOf(host, this.#logins).isOpen) return true
+    return user !== undefined && this.#options.users.storedAccountOf(user, host)?.isAdmitted === true
   }
 
   userOfCertificate(subject: string | undefined, host: string): string | undefined {
@@ -139,19 +133,18 @@ export class StoreAccounts implements Accounts {
   }
 
   async hasPassword(user: string, password: string, origin: LoginOrigin): Promise<boolean> {
-    const isRight = await limited(() => this.#options.passwords.isRight(user, password, origin))
+    const isRight = await this.#isRight({ user, password }, origin)
     if (isRight) {
       const { host } = origin
       const fields = { event: 'login', user, client: host, service: 'kv' }
       this.#options.logger.limited(`kv-login ${user} ${host}`, fields, 'a client has logged in', 'info')
-    } else this.#noteFailure(origin.host)
+    }
     return isRight
   }
 
   async userOf(authorization: string, origin: LoginOrigin): Promise<string | undefined> {
-    const user = await limited(() => this.#options.passwords.userOf(authorization, origin))
-    if (user === undefined) this.#noteFailure(origin.host)
-    return user
+    const login = readBasic(authorization)
+    return login && (await this.#isRight(login, origin)) ? login.user : undefined
   }
 
   async credentialsOf(password: string): Promise<readonly StoredCredential[]> {
@@ -206,9 +199,16 @@ export class StoreAccounts implements Accounts {
     this.#options.logger.limited(`kv-denied ${user}`, fields, text)
   }
 
-  #noteFailure(host: string): void {
-    const fields = { event: 'login-failed', client: host, service: 'kv' }
-    this.#options.logger.limited(`kv-login-failed ${host}`, fields, 'a login has failed')
+  /** Roles belong to stored users, so a JAAS user must not log in under such a name. */
+  async #isRight(login: { user: string; password: string }, origin: LoginOrigin): Promise<boolean> {
+    const { users, logger } = this.#options
+    const account = await users.checkPassword(login, origin, 'stored users').catch(error => {
+      throw error instanceof TooManyLoginsError ? new KvError('TOO_MANY_REQUESTS') : error
+    })
+    if (account) return true
+    const fields = { event: 'login-failed', client: origin.host, service: 'kv' }
+    logger.limited(`kv-login-failed ${origin.host}`, fields, 'a login has failed')
+    return false
   }
 
   async #decide(encoded: Buffer): Promise<void> {
@@ -247,12 +247,4 @@ function failureOf(error: unknown): unknown {
   return error.code === ErrorCode.REQUEST_TIMED_OUT
     ? new KvError('TIMED_OUT')
     : new KvError('ACCESS_NOT_CHANGED', error.message)
-}
-
-async function limited<T>(check: () => Promise<T>): Promise<T> {
-  try {
-    return await check()
-  } catch (error) {
-    throw error instanceof TooManyLoginsError ? new KvError('TOO_MANY_REQUESTS') : error
-  }
 }

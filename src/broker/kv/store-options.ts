@@ -3,11 +3,11 @@ import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Random } from '../../base/random.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import type { PasswordLogins } from '../../security/password-logins.ts'
 import type { SignedLogins } from '../../security/signed-login.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { DiskSpace } from '../disk-space.ts'
 import type { InternalTopics } from '../internal-topics/internal-topics.ts'
+import type { Users } from '../logins/users.ts'
 import type { LimitHits } from '../requests/limit-hits.ts'
 import type { Config } from '../settings/load.ts'
 
@@ -21,6 +21,6 @@ export interface KeyValueStoreOptions {
   logger: Logger
   limitHits: LimitHits
   space: DiskSpace
-  passwords: PasswordLogins
+  users: Users
   signedLogins: SignedLogins
 }

@@ -27,8 +27,9 @@ const SETTING = 'delegation.token.secret.key'
 
 export function findAccessKey(broker: BrokerContext, accessKeyId: string) {
   const key = broker.cluster.metadata.accessKeys.get(accessKeyId)
-  const secret = key && secretOf(broker, accessKeyId, key)
-  return key && secret ? { user: key.user, secret } : undefined
+  if (!key || (key.isJaasUser && !broker.users.hasJaasUser(key.user))) return undefined
+  const secret = secretOf(broker, accessKeyId, key)
+  return secret ? { user: key.user, secret } : undefined
 }
 
 /** Returns whether the client may create a key for a user. Only then is its request passed on. */
@@ -39,11 +40,20 @@ export function mayCreateKey(caller: Caller, user: string): boolean {
   return isOwn || mayAlterCluster(caller)
 }
 
-export async function createAccessKey(caller: Caller, user: string): Promise<IssuedToken> {
+export async function createAccessKey(
+  caller: Caller,
+  user: string,
+  isJaasUser: boolean,
+): Promise<IssuedToken> {
   const { cluster, config, clock, random } = caller.broker
   const { accessKeys } = cluster.metadata
   const id = `LH${random.bytes(9).toString('hex').toUpperCase()}`
-  const key = { user, createdAt: clock.wall(), seed: config.value(SETTING) ? null : random.bytes(32) }
+  const key = {
+    user,
+    isJaasUser,
+    createdAt: clock.wall(),
+    seed: config.value(SETTING) ? null : random.bytes(32),
+  }
   const secret = secretOf(caller.broker, id, key)
   if (!mayUseKeys(caller)) throw new KafkaError('DELEGATION_TOKEN_REQUEST_NOT_ALLOWED')
   const requireRight = () => mayCreateKey(caller, user) || requireClusterRight(caller, Operation.ALTER)
@@ -53,10 +63,10 @@ export async function createAccessKey(caller: Caller, user: string): Promise<Iss
   await cluster.admin.changeAccess(() => {
     cluster.metadata.requireLevel(FeatureLevel.OBJECTS)
     // The user may have been deleted while this change has waited for its turn.
-    if (cluster.metadata.credentials.isDeleted(caller.session))
+    if (cluster.metadata.credentials.isRevoked(caller.session))
       throw new KafkaError('CLUSTER_AUTHORIZATION_FAILED')
     requireRight()
-    const own = [...accessKeys.values()].filter(one => one.user === user)
+    const own = [...accessKeys.values()].filter(other => other.user === user)
     if (accessKeys.size >= KEYS_MAX || own.length >= USER_KEYS_MAX) throw new KafkaError('POLICY_VIOLATION')
     return { changes: [{ type: 'accessKey', accessKeyId: id, value: key }], result: undefined }
   })

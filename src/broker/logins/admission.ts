@@ -8,7 +8,7 @@
  * - A setting that changes at run time applies from the next request on.
  */
 import { canonicalIp } from '../../base/ip-address.ts'
-import { type Credentials, ScramMechanism } from '../../security/credentials.ts'
+import { ScramMechanism } from '../../security/credentials.ts'
 import { PrincipalRules } from '../../security/principal-rules.ts'
 import { clientCertificatesOf, type ListenerSettings, TRUST_SETTINGS } from '../certificates/listener-tls.ts'
 import { isLoopback, type ListenerConfig } from '../settings/listeners.ts'
@@ -27,8 +27,8 @@ export interface Admission {
   readonly withPasswords: readonly ListenerConfig[]
   readonly withTokens: readonly ListenerConfig[]
   readonly withCertificates: readonly ListenerConfig[]
-  /** The SCRAM mechanisms whose stored credentials `withPasswords` accept. PLAIN accepts those of both. */
-  readonly storedMechanisms: readonly number[]
+  /** The SCRAM mechanisms that `withPasswords` offer. */
+  readonly scramMechanisms: readonly number[]
   /** Whether the client gets in without any proof, as the user ANONYMOUS. */
   readonly isOpen: boolean
 }
@@ -97,26 +97,12 @@ function admissionBy(reachable: readonly ListenerConfig[], { config, settings }:
     withPasswords: taking(name => name !== 'OAUTHBEARER'),
     withTokens: taking(name => name === 'OAUTHBEARER'),
     withCertificates: reachable.filter(listener => !hasSasl(listener) && needsCertificate(listener)),
-    storedMechanisms: ([256, 512] as const)
-      .filter(bits => taking(name => name === 'PLAIN' || name === `SCRAM-SHA-${bits}`).length > 0)
+    scramMechanisms: ([256, 512] as const)
+      .filter(bits => taking(name => name === `SCRAM-SHA-${bits}`).length > 0)
       .map(bits => ScramMechanism[`SHA_${bits}`]),
     isOpen:
       reachable.length > 0 && !reachable.some(listener => hasSasl(listener) || needsCertificate(listener)),
   }
-}
-
-/**
- * Returns whether a stored user has a credential that a listener accepts. Kafka's tools delete one mechanism
- * at a time, so a user who is locked out there may still have the other.
- */
-export function admitsStoredUser(
-  { storedMechanisms }: Admission,
-  user: string,
-  credentials: Credentials,
-): boolean {
-  const stored = credentials.credentialsOf(user)
-  for (const mechanism of storedMechanisms) if (stored?.has(mechanism)) return true
-  return false
 }
 
 /**

@@ -11,9 +11,11 @@ import { signedTokens, type TokenRules, unsignedTokens } from '../../security/be
 import { KeySet } from '../../security/key-set.ts'
 import { type CheckToken, OAuthBearer } from '../../security/sasl/oauth-bearer.ts'
 import type { Config } from '../settings/load.ts'
+import type { Users } from './users.ts'
 
 export interface BearerParts {
   readonly config: Config
+  readonly users: Users
   readonly clock: Clock
   readonly readDocument: ReadDocument
   readonly logger: Logger
@@ -27,8 +29,13 @@ const KEYS_LIMITS = { timeoutMs: 10_000, bytesMax: 1 << 20 }
 const READ_MS_MIN = 100
 
 export function bearerMechanism(parts: BearerParts, listener: string): OAuthBearer {
-  const { logger } = parts
-  return new OAuthBearer(checkOf(parts, listener), reason => {
+  const { logger, users } = parts
+  const check = checkOf(parts, listener)
+  const logIn: CheckToken = async token => {
+    const { user, expiresAt } = await check(token)
+    return { ...users.loginOf(user, 'external'), expiresAt }
+  }
+  return new OAuthBearer(logIn, reason => {
     const fields = { event: 'token-refused', listener, reason }
     logger.limited('token-refused', fields, 'the token of a client was refused')
   })

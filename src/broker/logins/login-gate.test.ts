@@ -68,7 +68,7 @@ function open() {
   })
   gate.guard({
     clientHost: '/10.0.0.1',
-    admit: user => void events.push(`admitted ${user}`),
+    admit: ({ user }) => void events.push(`admitted ${user}`),
     end: note('end'),
     destroy: note('destroy'),
   })

@@ -17,6 +17,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { ApiVersions } from '../../protocol/messages/api-versions.ts'
 import { SaslAuthenticate } from '../../protocol/messages/sasl-authenticate.ts'
 import { SaslHandshake } from '../../protocol/messages/sasl-handshake.ts'
+import type { UserIdentity } from '../../security/credentials.ts'
 import type { LoginThrottle } from '../../security/login-throttle.ts'
 import {
   type Login,
@@ -34,7 +35,8 @@ import { rightOf } from '../requests/rights.ts'
 export interface GuardedConnection {
   readonly clientHost: string
   /** Notes who has logged in. */
-  admit(user: string): void
+  admit(identity: UserIdentity): void
+  userId?: string | undefined
   /** Answers the requests that have started, and closes the connection. */
   end(): void
   destroy(): void
@@ -111,10 +113,6 @@ export class LoginGate implements LoginDialog, RequestDispatcher {
 
   constructor(options: GateOptions) {
     this.#options = options
-  }
-
-  get userId(): string | undefined {
-    return this.#session?.login.userId
   }
 
   get isByToken(): boolean {
@@ -275,7 +273,8 @@ export class LoginGate implements LoginDialog, RequestDispatcher {
     if (lifetimeMs <= 0) throw new LoginError('The login has expired')
     if (this.#endAttempt) throttle.succeeded(login.user, this.#host)
     this.#leaveThrottle()
-    if (!this.#session) connection.admit(login.user)
+    if (!this.#session) connection.admit(login)
+    else connection.userId = login.userId
     this.#endWait()
     this.#session = { login, mechanism, endsAt: clock.mono() + lifetimeMs }
     this.#exchange = undefined

@@ -1,6 +1,7 @@
 import { beforeEach, describe, expect, test } from 'vitest'
 import { accessController } from '../../../test/support/access-controller.ts'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
+import { usersOf } from '../../../test/support/users.ts'
 import { silentLogger } from '../../base/logger.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { logInWithScram } from '../../client/scram-login.ts'
@@ -26,7 +27,13 @@ beforeEach(() => {
   metadata.credentials.replay('alice', SHA_256, oldPassword!)
   const cluster = accessController(metadata)
   const config = loadConfig({ overrides: { 'delegation.token.secret.key': 'a key' } })
-  const own = { config, clock: new ManualClock(0), random: new SeededRandom(1), logger: silentLogger }
+  const own = {
+    config,
+    users: usersOf(config, metadata),
+    clock: new ManualClock(0),
+    random: new SeededRandom(1),
+    logger: silentLogger,
+  }
   tokens = new TokenIssuer({ ...own, cluster })
   const fail = () => Promise.reject(new Error('no network'))
   parts = {

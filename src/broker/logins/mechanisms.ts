@@ -3,12 +3,11 @@ import type { Random } from '../../base/random.ts'
 import { type Credentials, isPasswordOf, ScramMechanism } from '../../security/credentials.ts'
 import { hash, isSameSecret } from '../../security/hashes.ts'
 import { findCredential } from '../../security/password-logins.ts'
-import type { Login, SaslMechanism } from '../../security/sasl/mechanism.ts'
+import type { SaslMechanism } from '../../security/sasl/mechanism.ts'
 import { type CheckPassword, Plain } from '../../security/sasl/plain.ts'
 import { Scram, type ScramAccounts } from '../../security/sasl/scram.ts'
 import type { TokenIssuer } from '../token-issuer.ts'
 import { type BearerParts, bearerMechanism } from './bearer-logins.ts'
-import { jaasUsers } from './jaas-users.ts'
 
 /** The parts of the broker that know who can log in. */
 export interface MechanismParts extends BearerParts {
@@ -27,13 +26,13 @@ export const mechanisms: Readonly<Record<string, Create>> = {
   'SCRAM-SHA-512': parts => scram(parts, 'SCRAM-SHA-512', ScramMechanism.SHA_512),
 }
 
-function scram({ credentials, tokens, random }: MechanismParts, name: string, number: number): Scram {
+function scram({ credentials, users, tokens, random }: MechanismParts, name: string, number: number): Scram {
   const accounts: ScramAccounts = {
     find(user, isToken) {
       if (isToken) return tokens.findAccount(user, number)
       const findCurrent = () => credentials.credentialsOf(user)?.get(number)
       const credential = findCurrent()
-      const logIn = () => (findCurrent() === credential ? loginOf(credentials, user) : undefined)
+      const logIn = () => (findCurrent() === credential ? users.loginOf(user, 'stored') : undefined)
       return credential && { credential, logIn }
     },
     decoyFor: user => credentials.decoyFor(user, number),
@@ -46,8 +45,7 @@ function scram({ credentials, tokens, random }: MechanismParts, name: string, nu
  * those that the cluster stores. A password is hashed in any case, so that nobody learns from the time which
  * users exist.
  */
-function plainCheck({ config, credentials }: MechanismParts, listener: string): CheckPassword {
-  const users = jaasUsers(config.valueFor(listener, 'sasl.jaas.config', 'PLAIN') ?? '')
+function plainCheck({ users, credentials }: MechanismParts, listener: string): CheckPassword {
   return async (user, password, signal) => {
     const usual = ScramMechanism.SHA_256
     const [number, credential] = findCredential(credentials, user) ?? [
@@ -55,21 +53,13 @@ function plainCheck({ config, credentials }: MechanismParts, listener: string): 
       credentials.decoyFor(user, usual),
     ]
     const isRight = await isPasswordOf(credential, number, password, signal)
-    const expected = users.get(user)
-    if (expected !== undefined) return isSameText(expected, password) ? { user } : undefined
+    const expected = users.jaasPasswordOf(user, listener)
+    if (expected !== undefined)
+      return isSameText(expected, password) ? users.loginOf(user, 'jaas') : undefined
     // The user may have been deleted, or may have got another password, while this one was hashed.
     const isCurrent = findCredential(credentials, user)?.[1] === credential
-    return isRight && isCurrent ? loginOf(credentials, user) : undefined
+    return isRight && isCurrent ? users.loginOf(user, 'stored') : undefined
   }
-}
-
-/**
- * Returns the login of a user, which ends when the user is deleted. Call it in the same moment in which the
- * user's credential is known to be valid.
- */
-function loginOf(credentials: Credentials, user: string): Login {
-  const own = credentials.credentialsOf(user)
-  return { user, userId: credentials.idOf(user), isRevoked: () => credentials.credentialsOf(user) !== own }
 }
 
 /** Compares two passwords in a time that does not depend on where they differ, nor on their lengths. */

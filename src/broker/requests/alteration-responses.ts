@@ -77,7 +77,7 @@ function deadLetterUserOf(
   context: RequestContext,
 ): Principal | undefined {
   const { user, userId, clientHost: host } = context.session
-  const caller = { user, host, userId: userId ?? context.broker.cluster.metadata.credentials.idOf(user) }
+  const caller = { user, host, userId: userId ?? context.broker.users.idOf(user) }
   const isChanged = (setting: string) => wanted.get(setting) !== present.value.get(setting)
   const isNamed = (setting: string) => operations?.some(({ name }) => name === setting)
   const topic = wanted.get(DEAD_LETTER_TOPIC)

@@ -20,6 +20,7 @@ import { Reader } from '../../protocol/reader.ts'
 import type { Principal } from '../../security/authorizer.ts'
 import type { Server } from '../connections/server.ts'
 import type { BrokerContext, Session } from '../context.ts'
+import { decodeSender } from '../requests/sender.ts'
 import { inflateLimitsOf } from '../settings/inflate-limits.ts'
 import { SERVICE_LISTENER } from '../settings/listeners.ts'
 import { addressOf, Tunnels } from './tunnels.ts'
@@ -49,20 +50,21 @@ export class ServiceClients {
       peers: cluster.peers,
       clock,
       random: random.fork('tunnels'),
-      accept: (connection, user) =>
-        server.acceptService(connection, user, (frame, session) => this.#waitMsOf(frame, session)),
+      accept: (connection, client) =>
+        server.acceptService(connection, decodeSender(client), (frame, session) =>
+          this.#waitMsOf(frame, session),
+        ),
     })
   }
 
   create({ user, userId, host }: Principal, options: ServiceClientOptions): KafkaClient {
-    const { cluster, clock, random } = this.#context
+    const { cluster, users, clock, random } = this.#context
     const { metadata } = cluster
     if (cluster.quorum) metadata.requireLevel(PeerMethod.SERVE_CLIENT.level)
-    // Users of certificates and of `sasl.jaas.config` have no stored password, so nobody can delete them.
-    const identity = { user, userId: userId ?? metadata.credentials.idOf(user) }
-    const isRevoked = () => metadata.credentials.isDeleted(identity)
+    const identity = { user, userId: userId ?? users.idOf(user) }
+    const isRevoked = () => users.hasEnded(identity)
     const client = {
-      user,
+      ...identity,
       clientHost: host.replace(/^\//, ''),
       clientPort: 0,
       listenerName: SERVICE_LISTENER,
@@ -79,7 +81,8 @@ export class ServiceClients {
       bootstrap: [addressOf(cluster.nodeId)],
       route: (nodeId = cluster.nodeId) => {
         if (this.#isClosed) throw new ConnectionError(addressOf(cluster.nodeId), 'the broker has stopped')
-        if (isRevoked()) throw new KafkaError('SASL_AUTHENTICATION_FAILED', `the user ${user} was deleted`)
+        if (isRevoked())
+          throw new KafkaError('SASL_AUTHENTICATION_FAILED', `the user ${user} was deleted or revoked`)
         return addressOf(nodeId)
       },
     })

@@ -27,7 +27,7 @@ export interface TunnelsOptions {
   readonly clock: Clock
   readonly random: Random
   /** Begins to serve the requests of a user on a new connection. */
-  readonly accept: (connection: Connection, user: string) => ServiceEvents
+  readonly accept: (connection: Connection, client: PeerClient) => ServiceEvents
 }
 
 /** A tunnel, as one of its two brokers knows it. */
@@ -97,7 +97,7 @@ export class Tunnels {
   async #receive(tunnel: Tunnel, kind: number, chunk: Buffer): Promise<number> {
     if (kind === Kind.OPEN) {
       const end = this.#add(tunnel, () => false)
-      end.events = this.#options.accept(end, tunnel.client.user)
+      end.events = this.#options.accept(end, tunnel.client)
     }
     const end = this.#ends.get(keyOf(tunnel))?.end
     if (kind === Kind.CLOSE) end?.close()

@@ -19,6 +19,7 @@ import { buildBatch, currentInput, type OpenBatch, openRecords } from '../../pro
 import { BATCH_HEADER_BYTES } from '../../protocol/record-batch.ts'
 import { type RecordInput, recordBytes } from '../../protocol/record-writer.ts'
 import { Operation } from '../../security/acl.ts'
+import type { Users } from '../logins/users.ts'
 import { type Asking, askingOf, isGrantedOnTopic, mayCreateTopic } from '../requests/access.ts'
 import { LEADER_TIMEOUT_MS, type Leaders, requireSuccess } from '../requests/broker-request.ts'
 import type { SettingsReader } from '../settings/broker-settings.ts'
@@ -29,6 +30,7 @@ import type { QueueSettings } from './queue-settings.ts'
 
 export interface DeadLetterOptions extends Pick<Asking['broker'], 'authorizer' | 'internalTopics'> {
   readonly cluster: Cluster
+  readonly users: Users
   readonly clock: Clock
   readonly settings: SettingsReader
   readonly topicCreation: TopicCreation
@@ -163,8 +165,10 @@ export class DeadLetters {
       refuse(
         `the user ${runAs.user} ${problem}: grant that right, or set ${DEAD_LETTER_TOPIC} as another user`,
       )
-    if (metadata.credentials.isDeleted(runAs))
-      refuse(`the user ${runAs.user} was deleted: set ${DEAD_LETTER_TOPIC} again to use your own rights`)
+    if (this.#options.users.hasEnded(runAs))
+      refuse(
+        `the user ${runAs.user} was deleted or revoked: set ${DEAD_LETTER_TOPIC} again to use your own rights`,
+      )
     const rights = [
       [copies ? 'READ' : 'DESCRIBE', partition.topic],
       ['WRITE', deadLetterTopic],

@@ -12,6 +12,7 @@ import { SHARE_STATE_TOPIC } from '../../protocol/internal/topic-names.ts'
 import type { Authorizer } from '../../security/authorizer.ts'
 import { withEvent } from '../groups/event-logger.ts'
 import type { InternalTopics } from '../internal-topics/internal-topics.ts'
+import type { Users } from '../logins/users.ts'
 import { Leaders } from '../requests/broker-request.ts'
 import type { LimitHits } from '../requests/limit-hits.ts'
 import type { SettingsReader } from '../settings/broker-settings.ts'
@@ -29,6 +30,7 @@ export interface SharingParts {
   readonly logger: Logger
   readonly limitHits: LimitHits
   readonly cluster: Cluster
+  readonly users: Users
   readonly authorizer: Authorizer | undefined
   readonly settings: SettingsReader
   readonly internalTopics: InternalTopics

@@ -36,6 +36,10 @@ test('creates, lists and deletes users, who can log in in the meantime', async (
   const again = await cli('user', 'create', 'alice')
   expect(again).toMatchObject({ code: 2, notes: [expect.stringContaining('--replace')] })
   expect((await cli('user', 'create', 'alice', '--replace')).code).toBe(0)
+  expect((await cli('user', 'revoke', 'alice', 'User:CN=bob')).lines.slice(1)).toEqual([
+    'alice   OK',
+    'CN=bob  OK',
+  ])
   expect((await as('alice', 'secret', 'topic', 'list')).code).toBe(0)
   expect((await as('alice', 'wrong', 'topic', 'list')).code).toBe(1)
   expect((await cli('user', 'delete', 'alice', 'bob')).lines.slice(1)).toEqual([

@@ -1,7 +1,7 @@
-/** `loggerhead user …`: creates, lists and deletes users who log in with a password. */
+/** `loggerhead user …`: creates, lists and deletes users who log in with a password, and revokes any user. */
 import type { Command } from 'commander'
 import { NodeRandom } from '../../base/node/node-random.ts'
-import { deleteUser, listUsers, mechanismName, setPassword } from '../../client/admin/users.ts'
+import { deleteUser, listUsers, mechanismName, revokeUser, setPassword } from '../../client/admin/users.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import {
@@ -27,7 +27,8 @@ Examples:
   loggerhead user create alice
   loggerhead user create alice --replace < password.txt
   loggerhead user list
-  loggerhead user delete alice`
+  loggerhead user delete alice
+  loggerhead user revoke CN=bob,O=Example`
 
 export function register(program: Command, terminal: Terminal): void {
   const user = program
@@ -53,6 +54,14 @@ export function register(program: Command, terminal: Terminal): void {
       .description('delete users; they also lose their open connections')
       .argument('<names...>', 'the names of the users'),
     deleteUsers,
+  )
+  clusterAction(
+    terminal,
+    user
+      .command('revoke')
+      .description('end the sessions, tokens, access keys and subscriptions of users of any kind')
+      .argument('<names...>', 'the names of the users, as in ACLs'),
+    revokeUsers,
   )
   registerToken(user, terminal)
 }
@@ -99,8 +108,23 @@ async function deleteUsers(
     const user = users.get(name)
     const error = user
       ? await deleteUser(client, user)
-      : new KafkaError('RESOURCE_NOT_FOUND', 'there is no such user')
+      : new KafkaError(
+          'RESOURCE_NOT_FOUND',
+          'there is no such user: for one of JAAS, OAuth or a certificate, use `user revoke`',
+        )
     outcomes.push({ name, error })
   }
+  await printOutcomes(terminal, options, outcomes, { kind: 'user', done: 'OK' })
+}
+
+async function revokeUsers(
+  client: KafkaClient,
+  terminal: Terminal,
+  names: readonly string[],
+  options: ClusterOptions,
+): Promise<void> {
+  const outcomes = []
+  for (const name of new Set(names.map(principal => principal.replace(/^User:/, ''))))
+    outcomes.push({ name, error: await revokeUser(client, name) })
   await printOutcomes(terminal, options, outcomes, { kind: 'user', done: 'OK' })
 }

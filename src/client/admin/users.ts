@@ -1,6 +1,6 @@
 /** Creates, lists and deletes users who log in with a password. */
 import type { Random } from '../../base/random.ts'
-import type { KafkaError } from '../../protocol/errors.ts'
+import { KafkaError } from '../../protocol/errors.ts'
 import { AlterUserScramCredentials } from '../../protocol/messages/alter-user-scram-credentials.ts'
 import { DescribeUserScramCredentials } from '../../protocol/messages/describe-user-scram-credentials.ts'
 import type { EncodableRequestOf } from '../../protocol/schema.ts'
@@ -62,6 +62,11 @@ export async function deleteUser(
   return undefined
 }
 
+/** Ends everything that was derived from the logins of a user of any kind. Returns the error, if any. */
+export function revokeUser(client: KafkaClient, name: string): Promise<KafkaError | undefined> {
+  return alter(client, { deletions: [], upsertions: [], revocations: [{ name }] })
+}
+
 /** Changes one password, because Kafka refuses requests that change two passwords of a user. */
 async function alter(
   client: KafkaClient,
@@ -69,5 +74,7 @@ async function alter(
 ): Promise<KafkaError | undefined> {
   const controller = await client.toController()
   const { results } = await controller.request(AlterUserScramCredentials, request)
-  return errorOf(results[0]?.errorCode ?? 0, results[0]?.errorMessage)
+  // Apache Kafka ignores our own fields.
+  if (!results[0]) return new KafkaError('UNSUPPORTED_VERSION', 'only Loggerhead supports this change')
+  return errorOf(results[0].errorCode, results[0].errorMessage)
 }

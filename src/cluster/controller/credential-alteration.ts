@@ -18,6 +18,8 @@ import type { AccessChange } from '../metadata/access-records.ts'
 const USERS_MAX = 10_000
 /** Maximum length of a name, and of a salt in bytes. */
 const LENGTH_MAX = 255
+/** A revoked name is kept for good. It may be the subject of a certificate. */
+const REVOKED_MAX = { names: 20_000, nameBytes: 1_024 } as const
 const SECRET_BYTES = 32
 
 export interface CredentialDeletion {
@@ -37,6 +39,7 @@ export interface CredentialUpsertion extends CredentialDeletion {
 export interface CredentialAlterations {
   readonly deletions: readonly CredentialDeletion[]
   readonly upsertions: readonly CredentialUpsertion[]
+  readonly revocations?: readonly { readonly name: string }[]
 }
 
 export interface AlteredCredential {
@@ -50,7 +53,7 @@ export interface AlteredCredential {
  */
 export function alterCredentials(
   credentials: Credentials,
-  { deletions, upsertions }: CredentialAlterations,
+  { deletions, upsertions, revocations = [] }: CredentialAlterations,
   random: Random,
 ): { changes: AccessChange[]; result: AlteredCredential[] } {
   const decided = new Map<string, AccessChange | KafkaError>()
@@ -78,6 +81,21 @@ export function alterCredentials(
       return { type: 'scramCredential', user, mechanism, value: credentialOf(upsertion) }
     })
   }
+  let revokedNames = credentials.revocations.size
+  for (const { name: user } of revocations) {
+    decide(user, () => {
+      const { names, nameBytes } = REVOKED_MAX
+      const before = credentials.revocations.get(user) ?? 0
+      if (user === '' || Buffer.byteLength(user) > nameBytes)
+        throw new KafkaError('UNACCEPTABLE_CREDENTIAL', `Username must have 1 to ${nameBytes} bytes`)
+      if (before === 0 && ++revokedNames > names)
+        throw new KafkaError(
+          'POLICY_VIOLATION',
+          `${names} names were revoked, which is the limit: deny this user with ACLs`,
+        )
+      return { type: 'revocations', user, value: before + 1 }
+    })
+  }
   const result = Array.from(decided, ([user, one]) => ({
     user,
     error: one instanceof KafkaError ? one : null,
@@ -87,7 +105,8 @@ export function alterCredentials(
   for (const { name } of deletions)
     if (credentials.credentialsOf(name)?.size === 1 && !(decided.get(name) instanceof KafkaError))
       changes.push({ type: 'storeUser', name, value: null })
-  if (changes.length > 0 && !credentials.hasBeenUsed) changes.unshift(newDecoySecret(random))
+  if (changes.some(({ type }) => type === 'scramCredential') && !credentials.hasBeenUsed)
+    changes.unshift(newDecoySecret(random))
   return { changes, result }
 }
 

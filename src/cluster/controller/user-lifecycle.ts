@@ -2,9 +2,9 @@
  * Completes each change of users, whichever API it comes from. Pure.
  *
  * Invariants:
- * - A user keeps one id from its first password to its deletion, and no later user gets the same. Whatever
- *   acts for a user outside the metadata carries that id, and so ends with the user.
- * - The batch that deletes a user also deletes the credentials that the metadata has for it.
+ * - A user keeps one id from its first password to its deletion or revocation, and no later user gets the
+ *   same. Whatever acts for a user outside the metadata carries that id, and so ends with the user.
+ * - The batch that deletes or revokes a user also deletes its delegation tokens and access keys.
  */
 import type { Random } from '../../base/random.ts'
 import { accountName } from '../../security/login-records.ts'
@@ -18,16 +18,24 @@ export function completeUserChanges(
   metadata: Metadata,
   random: Random,
 ): AccessChange[] {
+  const newId = () => random.bytes(ID_BYTES).toString('base64url')
   const ids = new Map<string, string>()
   const withIds = changes.map(change => {
     if (change.type !== 'scramCredential' || !change.value) return change
     const { user, value } = change
-    const userId =
-      ids.get(user) ?? metadata.credentials.idOf(user) ?? random.bytes(ID_BYTES).toString('base64url')
+    const userId = ids.get(user) ?? metadata.credentials.idOf(user) ?? newId()
     ids.set(user, userId)
     return { ...change, value: { ...value, userId } }
   })
-  return [...withIds, ...removalsFor(deletedUsers(changes, metadata), metadata)]
+  const ended = deletedUsers(changes, metadata)
+  for (const change of changes) {
+    if (change.type !== 'revocations' || change.value === null) continue
+    const [user, userId] = [change.user, newId()]
+    ended.add(user)
+    for (const [mechanism, credential] of metadata.credentials.credentialsOf(user) ?? [])
+      withIds.push({ type: 'scramCredential', user, mechanism, value: { ...credential, userId } })
+  }
+  return [...withIds, ...removalsFor(ended, metadata)]
 }
 
 /** Returns the users who lose their last password, and those of the store who are deleted without one. */
@@ -51,7 +59,7 @@ function* removalsFor(users: ReadonlySet<string>, metadata: Metadata): Generator
   for (const [accessKeyId, { user }] of metadata.accessKeys)
     if (users.has(user)) yield { type: 'accessKey', accessKeyId, value: null }
   for (const user of users) {
-    const account = accountName(user, metadata.credentials.idOf(user) ?? '')
+    const account = accountName(user, 'stored')
     if (metadata.logins.logouts.has(account)) yield { type: 'logouts', account, value: null }
   }
   // The requester has seen the secret of a token, too.

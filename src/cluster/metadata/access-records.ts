@@ -14,6 +14,8 @@ import {
   LogoutsMetadataKey,
   LogoutsMetadataValue,
   MetadataRecordType,
+  RevocationsMetadataKey,
+  RevocationsMetadataValue,
   ScramCredentialMetadataKey,
   ScramCredentialMetadataValue,
   StoreLoginMetadataKey,
@@ -39,6 +41,7 @@ export type AccessChange =
   | { type: 'accessKey'; accessKeyId: string; value: AccessKey | null }
   | { type: 'loginKeys'; nodeId: number; value: readonly string[] | null }
   | { type: 'logouts'; account: string; value: Logouts | null }
+  | { type: 'revocations'; user: string; value: number | null }
   | { type: 'certificate'; name: string; value: object | null }
   | { type: 'storeRole'; name: string; value: readonly StorePermission[] | null }
   | { type: 'storeUser'; name: string; value: readonly string[] | null }
@@ -90,6 +93,13 @@ export function encodeAccessChange(change: AccessChange): KeyedBytes {
         key: tagged(MetadataRecordType.LOGOUTS, encode(LogoutsMetadataKey, VERSION, change)),
         value: change.value && tagged(VERSION, encode(LogoutsMetadataValue, VERSION, change.value)),
       }
+    case 'revocations': {
+      const { value: count } = change
+      return {
+        key: tagged(MetadataRecordType.REVOCATIONS, encode(RevocationsMetadataKey, VERSION, change)),
+        value: count === null ? null : tagged(VERSION, encode(RevocationsMetadataValue, VERSION, { count })),
+      }
+    }
     case 'certificate': {
       const json = change.value && Buffer.from(JSON.stringify(change.value))
       return {
@@ -151,6 +161,10 @@ export function decodeAccessChange(
     case MetadataRecordType.LOGOUTS: {
       const logouts = value ? decode(LogoutsMetadataValue, VERSION, value) : null
       return { type: 'logouts', ...decode(LogoutsMetadataKey, VERSION, key), value: logouts }
+    }
+    case MetadataRecordType.REVOCATIONS: {
+      const count = value ? decode(RevocationsMetadataValue, VERSION, value).count : null
+      return { type: 'revocations', ...decode(RevocationsMetadataKey, VERSION, key), value: count }
     }
     case MetadataRecordType.CERTIFICATE: {
       const state = value ? JSON.parse(String(decode(CertificateMetadataValue, VERSION, value).json)) : null

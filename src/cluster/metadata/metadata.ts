@@ -313,6 +313,9 @@ export class Metadata {
       case 'logouts':
         this.logins.replayLogouts(change.account, change.value)
         return
+      case 'revocations':
+        this.credentials.replayRevocations(change.user, change.value)
+        return
       case 'certificate':
         if (change.value) this.certificates.set(change.name, change.value)
         else this.certificates.delete(change.name)

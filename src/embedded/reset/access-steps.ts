@@ -17,7 +17,11 @@ export function restoreUsers({ nodes }: ResetTarget): Promise<void> {
         mechanism => ({ type: 'scramCredential', user, mechanism, value: null }) as const,
       ),
     )
-    await change(context, removals)
+    const revocations = Array.from(
+      credentials.revocations.keys(),
+      user => ({ type: 'revocations', user, value: null }) as const,
+    )
+    await change(context, [...removals, ...revocations])
     for (const mechanism of Object.values(ScramMechanism)) {
       const changed = []
       for (const user of first) {

@@ -81,6 +81,8 @@ export class LoginTokens {
 
   #scopeOf(user: string): LoginScope | undefined {
     const credential = findCredential(this.#credentials, user)?.[1]
-    return credential && { purpose: 'login to the key-value store', credential }
+    return (
+      credential && { purpose: 'login to the key-value store', userId: credential.userId ?? '', credential }
+    )
   }
 }

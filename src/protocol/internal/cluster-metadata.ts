@@ -44,6 +44,7 @@ export const MetadataRecordType = {
   CERTIFICATE: 18,
   LOGIN_KEYS: 19,
   LOGOUTS: 20,
+  REVOCATIONS: 21,
 } as const
 
 export const TopicMetadataKey = message('TopicMetadataKey', {
@@ -279,6 +280,7 @@ export const DelegationTokenMetadataValue = message('DelegationTokenMetadataValu
     issuedAt: int64,
     expiresAt: int64,
     endsAt: int64,
+    jaasUsers: arrayOf(string).default([]).tagged(0),
   },
 })
 
@@ -291,7 +293,12 @@ export const AccessKeyMetadataKey = message('AccessKeyMetadataKey', {
 export const AccessKeyMetadataValue = message('AccessKeyMetadataValue', {
   versions: [0, 0],
   flexibleSince: 0,
-  fields: { user: string, createdAt: int64, seed: bytes.nullable() },
+  fields: {
+    user: string,
+    createdAt: int64,
+    seed: bytes.nullable(),
+    isJaasUser: bool.default(false).tagged(0),
+  },
 })
 
 export const LoginKeysMetadataKey = message('LoginKeysMetadataKey', {
@@ -317,6 +324,18 @@ export const LogoutsMetadataValue = message('LogoutsMetadataValue', {
   versions: [0, 0],
   flexibleSince: 0,
   fields: { endedUpTo: int64, listed: arrayOf({ id: string, issuedAt: int64 }) },
+})
+
+export const RevocationsMetadataKey = message('RevocationsMetadataKey', {
+  versions: [0, 0],
+  flexibleSince: 1,
+  fields: { user: string },
+})
+
+export const RevocationsMetadataValue = message('RevocationsMetadataValue', {
+  versions: [0, 0],
+  flexibleSince: 0,
+  fields: { count: int32 },
 })
 
 export const CertificateMetadataKey = message('CertificateMetadataKey', {

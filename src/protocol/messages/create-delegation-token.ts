@@ -2,7 +2,7 @@
  * CreateDelegationToken: creates a token for the user who sends the request. Other clients can log in as this
  * user with the token. From v3 on, a user can create a token for another user.
  */
-import { api, arrayOf, bytes, int16, int32, int64, string } from '../schema.ts'
+import { api, arrayOf, bool, bytes, int16, int32, int64, OWN_TAGS, string } from '../schema.ts'
 
 export const CreateDelegationToken = api(38, 'CreateDelegationToken', {
   versions: [1, 3],
@@ -12,6 +12,8 @@ export const CreateDelegationToken = api(38, 'CreateDelegationToken', {
     ownerPrincipalName: string.since(3).nullable().default(''),
     renewers: arrayOf({ principalType: string, principalName: string }),
     maxLifetimeMs: int64,
+    /** Our own: a broker tells the controller that the owner is in its `sasl.jaas.config`. */
+    isOwnerJaasUser: bool.since(3).default(false).tagged(OWN_TAGS),
   },
   response: {
     errorCode: int16,

@@ -1,15 +1,13 @@
 /** The server's side of a login with SASL (RFC 4422). Each mechanism implements `SaslMechanism`. */
+import type { UserIdentity } from '../credentials.ts'
 
 /** A user who has proved who he is. */
-export interface Login {
-  readonly user: string
-  /** The id of the user, if the client has proved a password that the cluster stores. */
-  readonly userId?: string | undefined
+export interface Login extends UserIdentity {
   /** Whether the client has proved it with a delegation token. */
   readonly isByToken?: boolean
   /** Time in milliseconds since 1970 at which the login ends. Undefined if it does not. */
   readonly expiresAt?: number | undefined
-  /** Returns whether the user or token has been deleted since. Missing if that cannot happen. */
+  /** Returns whether the user or token was deleted or revoked since. Missing if that cannot happen. */
   readonly isRevoked?: () => boolean
 }
 

@@ -53,6 +53,7 @@ test('a token counts for eight hours, only for its user, and only for the consol
       const signed = (ageMs: number) =>
         signedLoginsOn(logins, { wall: () => clock.wall() - ageMs }).sign('ann', {
           purpose: 'session of the service console',
+          userId: credentials.idOf('ann')!,
           credential: findCredential(credentials, 'ann')![1],
         })
       expect(await userOf(holder(scene, await signed(8 * HOUR_MS - 1_000)))).toBe('ann')

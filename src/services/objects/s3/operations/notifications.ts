@@ -4,6 +4,7 @@
  * Invariant: a caller can name only topics to which it could produce with a client of Kafka.
  */
 import { Operation as AclOperation } from '../../../../security/acl.ts'
+import { sourceOfUser } from '../../../../security/credentials.ts'
 import { onTopic } from '../../../api/rights.ts'
 import { s3Error } from '../../state/errors.ts'
 import type { NotificationRule } from '../../state/model.ts'
@@ -60,10 +61,11 @@ async function put(call: S3Call) {
   // Events show keys, sizes and ETags, as a listing does.
   if (rules.length > 0) await call.authorize('DESCRIBE', call.bucketName)
   for (const { topic } of rules) await requireTarget(call, topic)
-  // The delivery stops if the user is deleted, or if the listeners begin to ask for a login.
-  const proof: 'none' | 'password' = principal.userId === undefined ? 'none' : 'password'
-  const hasProof = proof === 'password' || host.canLogIn({ ...principal, proof })
-  const creator = { ...principal, ...(hasProof && { proof }) }
+  // The delivery ends with the user. For one without a password, also when the listeners begin to demand
+  // logins.
+  const isStored = principal.userId !== undefined && sourceOfUser(principal.userId) === 'stored'
+  const unproven = { ...principal, proof: 'none' } as const
+  const creator = !isStored && host.canLogIn(unproven) ? unproven : principal
   // The new rules also apply to the events that still wait.
   await awaitEvents(bucket, host.clock)
   const value = rules.length > 0 ? { rules, principal: creator, needsListing: true } : undefined
