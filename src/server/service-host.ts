@@ -68,6 +68,9 @@ export function serviceHostOf(
     get needsLogin() {
       return admissionPolicyOf(context).needsLogin
     },
+    get isProtected() {
+      return admissionPolicyOf(context).isProtected
+    },
     isHttpPortReadOnly: consoleModeOf(context.config) === 'read-only',
     ...rightsOf(broker),
     findTopic: topic => context.cluster.metadata.findTopic(topic),
@@ -119,7 +122,6 @@ function rightsOf({ context }: Broker): Pick<ServiceHost, Rights> {
       !users.hasEnded(principal) && isGrantedByRules(askingOf(context, principal), ...rest),
     accessKeys: {
       areNeeded: () => context.cluster.metadata.accessKeys.size > 0 || admissionPolicyOf(context).isProtected,
-      areFree: () => !admissionPolicyOf(context).isProtected,
       find: accessKeyId => findAccessKey(context, accessKeyId),
     },
     hasListenerFor: clientHost => admissionOf(clientHost, context).reachable.length > 0,

@@ -203,6 +203,8 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
   /** Returns `Principal.userId`, for a service that has just authenticated a user by its own means. */
   userIdOf(user: string): string
   readonly sessions: Sessions
+  /** Whether any Kafka listener demands a login, or ACLs are checked. */
+  readonly isProtected: boolean
   /**
    * Returns whether the ACLs grant a right, and logs a refusal. `api/rights` names the rights.
    *
@@ -218,8 +220,6 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
   readonly accessKeys: {
     /** Returns whether the cluster has a key, logins or access rules. */
     areNeeded(): boolean
-    /** Returns whether every client of Kafka can create one, for lack of logins and access rules. */
-    areFree(): boolean
     find(accessKeyId: string): { readonly user: string; readonly secret: string } | undefined
   }
   /** Returns whether a Kafka listener serves a client's address. If not, the client must reach no topic. */

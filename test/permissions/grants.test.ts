@@ -6,7 +6,9 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { loadConfig } from '../../src/broker/settings/load.ts'
 import { allSettings } from '../../src/services/catalogue.ts'
-import { passwordOf, passwordsOf } from '../support/console-users.ts'
+import { AUTHORIZER, passwordOf, passwordsOf } from '../support/console-users.ts'
+import { NbdClient } from '../support/nbd-client.ts'
+import { NfsClient } from '../support/nfs-client.ts'
 import { LOCAL, REMOTE, Target, type Visitor } from './target.ts'
 
 const MUTUAL_TLS = { listeners: 'SSL://:0', 'ssl.client.auth': 'required' }
@@ -88,6 +90,39 @@ test("without logins, volumes that are served only to the broker's machine are m
     'PORT_NOT_REACHABLE',
   )
 })
+
+test.each([
+  ['logins', SASL, { user: 'admin' }],
+  ['ACLs', { ...AUTHORIZER, 'super.users': 'User:ANONYMOUS' }, {}],
+])(
+  'with %s, NBD and NFS admit the local machine only if an operator has listed it',
+  async (_, settings, ofAdmin) => {
+    const target = await start({})
+    await target.as({ host: LOCAL }).fetch('http', 'PUT /volumes/db', { size: 512 })
+    await target.as({ host: LOCAL }).fetch('http', 'PUT /files/db', {})
+    const outcomes = async () => {
+      const neighbour = target.as({ host: LOCAL })
+      const nfs = await NfsClient.connect(neighbour.network, neighbour.addressOf('files'))
+      const results = await Promise.allSettled([
+        NbdClient.open(neighbour.network, neighbour.addressOf('volumes'), 'db/holder').then(disk =>
+          disk.disconnect(),
+        ),
+        nfs.mount('/db'),
+      ])
+      nfs.close()
+      return results.map(({ status }) => status)
+    }
+    expect(await outcomes()).toEqual(['fulfilled', 'fulfilled'])
+    await target.start(settings)
+    const admin = target.as({ host: LOCAL, ...ofAdmin })
+    await admin.fetch('http', 'POST /volumes/db/configure', { size: 1_024 })
+    expect(await outcomes()).toEqual(['rejected', 'rejected'])
+    expect((await admin.fetch('http', 'GET /volumes/db')).text).toContain('"rules":[]')
+    for (const kind of ['volumes', 'files'])
+      await admin.fetch('http', `POST /${kind}/db/configure`, { rules: [{ range: LOCAL }] })
+    expect(await outcomes()).toEqual(['fulfilled', 'fulfilled'])
+  },
+)
 
 test('in the image, the store listens only on localhost', () => {
   const config = loadConfig({ table: allSettings(), overrides: { 'loggerhead.container': true } })

@@ -10,6 +10,7 @@ import { alterConfigs } from '../../src/client/admin/configs.ts'
 import { allPorts } from '../../src/services/catalogue.ts'
 import { certificateText } from '../support/certificates.ts'
 import { AUTHORIZER } from '../support/console-users.ts'
+import { unsignedJwt } from '../support/users.ts'
 import { fill, NAME, OPERATOR, SECRET } from './contents.ts'
 import { type Probe, probesOf } from './probes.ts'
 import { type Identity, LOCAL, REMOTE, Target } from './target.ts'
@@ -26,9 +27,12 @@ interface Security {
   readonly settings: object
   /** The settings that an administrator changes while the broker runs. */
   readonly dynamic?: Readonly<Record<string, string>>
-  readonly admitted: readonly (keyof typeof CALLERS)[]
+  /** The callers besides `CALLERS`. */
+  readonly callers?: Readonly<Record<string, Identity>>
+  readonly admitted: readonly string[]
 }
 
+const BEARER = { host: REMOTE, token: unsignedJwt('admin') }
 const SASL = { listeners: 'SASL_PLAINTEXT://:0' }
 const MUTUAL_TLS = { listeners: 'SSL://:0', 'ssl.client.auth': 'required' }
 const ACLS = { ...AUTHORIZER, 'super.users': 'User:admin' }
@@ -36,7 +40,12 @@ const OTHER_AUTHORITY = /-----BEGIN CERT.*?END CERTIFICATE-----/s.exec(certifica
 
 const SECURITIES: Readonly<Record<string, Security>> = {
   'a listener on loopback': { settings: { listeners: 'PLAINTEXT://127.0.0.1:0' }, admitted: ['neighbour'] },
-  SASL: { settings: SASL, admitted: ['nobody', 'admin'] },
+  OAuth: {
+    settings: { ...SASL, 'sasl.enabled.mechanisms': 'OAUTHBEARER', 'loggerhead.oauthbearer.unsigned': true },
+    callers: { bearer: BEARER, expired: { host: REMOTE, token: unsignedJwt('admin', 2) } },
+    admitted: ['bearer'],
+  },
+  SASL: { settings: SASL, callers: { bearer: BEARER }, admitted: ['nobody', 'admin'] },
   'SASL on loopback': { settings: { listeners: 'SASL_PLAINTEXT://127.0.0.1:0' }, admitted: [] },
   'SASL beside an open listener': {
     settings: { listeners: 'SASL_PLAINTEXT://:0,PLAINTEXT://:0' },
@@ -129,7 +138,7 @@ test('without security settings, all requests get through, and they read and cha
 
 test.each(Object.entries(SECURITIES))(
   'with %s, a caller whom Kafka refuses gets nothing on any port',
-  async (_, { settings, dynamic, admitted }) => {
+  async (_, { settings, dynamic, callers, admitted }) => {
     const { target, probes } = await prepare(settings)
     if (dynamic) {
       expect(await target.as(CALLERS.stranger).fetch('kv', `GET /kv/v1/keys/${NAME}`)).toMatchObject({
@@ -146,9 +155,9 @@ test.each(Object.entries(SECURITIES))(
       await client.close()
       await expect.poll(() => target.as(CALLERS.stranger).askKafka(NAME)).toBe('refused')
     }
-    for (const [caller, identity] of Object.entries(CALLERS)) {
+    for (const [caller, identity] of Object.entries<Identity>({ ...CALLERS, ...callers })) {
       const verdict = await target.as(identity).askKafka(NAME)
-      expect(verdict === 'admitted', caller).toBe(admitted.includes(caller as never))
+      expect(verdict === 'admitted', caller).toBe(admitted.includes(caller))
       if (verdict === 'admitted') {
         // The other ports need an access key or a place in an address list.
         const lists = probes.filter(({ name }) =>
@@ -158,7 +167,7 @@ test.each(Object.entries(SECURITIES))(
         expect(portsOf(results.filter(({ hasRead }) => hasRead)), caller).toEqual([
           'events',
           'http',
-          'kv',
+          ...(identity.token ? [] : ['kv']), // etcd's API has no OAuth
           'schemas',
         ])
         continue

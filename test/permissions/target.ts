@@ -10,6 +10,7 @@ import type { TlsClient } from '../../src/base/tls.ts'
 import { isLoopback } from '../../src/broker/settings/listeners.ts'
 import { loadConfig } from '../../src/broker/settings/load.ts'
 import { BrokerConnection } from '../../src/client/broker-connection.ts'
+import type { ClientLogin } from '../../src/client/login.ts'
 import { Metadata } from '../../src/protocol/messages/metadata.ts'
 import { type ServedBroker, startServedBroker } from '../../src/server/served-broker.ts'
 import { allPorts, allSettings } from '../../src/services/catalogue.ts'
@@ -25,6 +26,8 @@ export interface Identity {
   readonly host: string
   /** The user whose password the caller sends. */
   readonly user?: string
+  /** The OAuth token that it sends. */
+  readonly token?: string
   /** Whether it shows the certificate of `CN=alice`. */
   readonly hasCertificate?: boolean
   readonly headers?: SentHeaders
@@ -135,9 +138,10 @@ export class Visitor {
         this.network.connect(address, begin, undefined, this.#tls)
       this.#clients.set(port, new PortClient({ connect } as Network, this.addressOf(port)))
     }
-    const { user, headers: own } = this.#identity
-    // S3 knows no passwords.
-    const login = user && port !== 's3' && { authorization: basicLogin(user) }
+    const { user, token, headers: own } = this.#identity
+    const authorization = user ? basicLogin(user) : token && `Bearer ${token}`
+    // S3 knows neither passwords nor tokens.
+    const login = authorization && port !== 's3' && { authorization }
     const exchange = await this.#clients
       .get(port)!
       .open(line, { 'content-type': 'application/json', ...login, ...own, ...headers })
@@ -154,7 +158,6 @@ export class Visitor {
   async askKafka(topic: string): Promise<'admitted' | 'unauthorized' | 'refused'> {
     const { listeners, context } = this.#served.broker
     const { protocol } = context.config.listeners[0]!
-    const { user } = this.#identity
     let connection: BrokerConnection | undefined
     try {
       connection = await BrokerConnection.open(
@@ -164,10 +167,7 @@ export class Visitor {
           timeoutMs: 30_000,
           world: { ...world, network: this.network },
           tls: protocol.endsWith('SSL') ? this.#tls : undefined,
-          login:
-            user && protocol.startsWith('SASL')
-              ? { mechanism: 'SCRAM-SHA-256', user, password: passwordOf(user) }
-              : undefined,
+          login: protocol.startsWith('SASL') ? saslLoginOf(this.#identity) : undefined,
         },
       )
       const { topics } = await connection.request(Metadata, { topics: [{ name: topic }] })
@@ -178,4 +178,9 @@ export class Visitor {
       connection?.close()
     }
   }
+}
+
+function saslLoginOf({ user, token }: Identity): ClientLogin | undefined {
+  if (token) return { mechanism: 'OAUTHBEARER', token: async () => token }
+  return user ? { mechanism: 'SCRAM-SHA-256', user, password: passwordOf(user) } : undefined
 }

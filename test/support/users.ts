@@ -18,7 +18,7 @@ export function usersOf(config: Config, { credentials }: Metadata, clock: Clock 
 }
 
 /** Returns an OAuth token for a broker with `loggerhead.oauthbearer.unsigned`. */
-export function unsignedJwt(user: string): string {
-  const parts = [{ alg: 'none' }, { sub: user, iat: 1, exp: 2 ** 32 }]
+export function unsignedJwt(user: string, expiresAtSeconds = 2 ** 32): string {
+  const parts = [{ alg: 'none' }, { sub: user, iat: 1, exp: expiresAtSeconds }]
   return parts.map(part => `${Buffer.from(JSON.stringify(part)).toString('base64url')}.`).join('')
 }

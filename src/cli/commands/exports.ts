@@ -160,7 +160,7 @@ function describeLines(kind: Kind, view: ExportView): string[] {
     ['name', name],
     ...columnsOf(kind).map(([heading, cell]) => [heading, cell(view)] as const),
     ...(fenced.length > 0 ? [['fenced', { alert: fenced.join(' ') }] as const] : []),
-    ['allows', list.join(' ')],
+    ['allows', list.join(' ') || { alert: 'nobody: name the addresses with the command `allow`' }],
     ['command', command],
   ])
   const rows = snapshots.map(one => [one.name, bytesText(one.size), timeText(one.createdMs)])

@@ -31,7 +31,7 @@ export function register(program: Command, terminal: Terminal): void {
     .addHelpText('after', examples)
   const { add, withRules, addShared, addDelete } = commandsFor(parent, FILE_SYSTEMS, terminal)
   const creating = add('create', 'create a file system, in whose root every user may write', create)
-  withRules(creating, " (default: the broker's machine)").option(
+  withRules(creating, " (default without logins and ACLs: the broker's machine)").option(
     '--quota <size>',
     'the most that it may hold',
   )

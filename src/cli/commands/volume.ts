@@ -39,7 +39,10 @@ export function register(program: Command, terminal: Terminal): void {
     await print({ name, size }, `volume ${name} is created, with ${bytesText(size)}`)
     await warnOfSpace(run, terminal)
   })
-  withRules(creating, " (default: the broker's machine)").requiredOption('--size <size>', 'such as 20G')
+  withRules(creating, " (default without logins and ACLs: the broker's machine)").requiredOption(
+    '--size <size>',
+    'such as 20G',
+  )
   addShared()
   add('resize <size>', 'let it grow; a client sees the size when it connects again', async run => {
     const size = parseSize(run.argument, 'the size')

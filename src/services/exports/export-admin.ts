@@ -20,7 +20,7 @@ import type { Endpoint } from '../endpoints.ts'
 import type { ExportAccess, ExportRow, ExportState, ExportView } from '../export-access.ts'
 import type { ServiceHost } from '../service.ts'
 import { isName, NAME_LENGTH_MAX } from './names.ts'
-import { RULES_MAX } from './rules.ts'
+import { RULES_MAX, THIS_MACHINE } from './rules.ts'
 
 const LIST_WAIT_MS = 2_000
 /** The errors after which a command has certainly not run. */
@@ -110,7 +110,10 @@ export class ExportAdmin implements ExportAccess {
     const isLocal = state.rules.every(({ range }) => isLoopbackIp(range))
     const server = isLocal ? 'localhost' : endpoint?.host || `${asked}`
     const command = endpoint ? kind.commandFor(name, { ...endpoint, host: server }) : ''
-    return { name, ...state, ...usage, command }
+    const rules = state.rules.flatMap(({ isDefault, ...rule }) =>
+      isDefault && host.isProtected ? [] : [rule],
+    )
+    return { name, ...state, rules, ...usage, command }
   }
 
   async create(name: string, input: unknown): Promise<object> {
@@ -120,7 +123,7 @@ export class ExportAdmin implements ExportAccess {
       if (!found) throw error
       return found
     })
-    return this.#run(log, 'initialize', input)
+    return this.#run(log, 'initialize', { rules: THIS_MACHINE, ...(input as object) })
   }
 
   async change(name: string, command: string, input: unknown): Promise<object> {

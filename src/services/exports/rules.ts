@@ -14,6 +14,8 @@ export interface ExportRule {
   readonly isReadOnly?: boolean
   /** Whether user 0 keeps its rights, as with `no_root_squash`. Only for file systems. */
   readonly trustsRoot?: boolean
+  /** Whether nobody has asked for this rule. It is no grant, so it lapses while there are logins or ACLs. */
+  readonly isDefault?: boolean
 }
 
 /** A rule in the log. It has the result of `ipPrefixOf`, so that no call must compute that. */
@@ -22,7 +24,21 @@ export interface StoredRule extends ExportRule {
 }
 
 /** The list of an export for which nobody has made one. */
-export const THIS_MACHINE: readonly ExportRule[] = [{ range: '127.0.0.0/8' }, { range: '::1' }]
+export const THIS_MACHINE: readonly ExportRule[] = ['127.0.0.0/8', '::1'].map(range => ({
+  range,
+  isDefault: true,
+}))
+
+/** Follows the address of a client to which no default rule applies. */
+const NEEDS_GRANT = '!'
+
+/** Returns a client's address as `findRule` takes it. The state machines know nothing of the listeners. */
+export function ruleAddressOf(
+  clientHost: string,
+  { isProtected }: { readonly isProtected: boolean },
+): string {
+  return (ipPrefixOf(clientHost) ?? '') + (isProtected ? NEEDS_GRANT : '')
+}
 
 /** Returns rules as they are stored: the narrowest first. The caller has checked their ranges. */
 export function toStored(rules: readonly ExportRule[]): StoredRule[] {
@@ -30,7 +46,9 @@ export function toStored(rules: readonly ExportRule[]): StoredRule[] {
   return stored.sort((a, b) => b.prefix.length - a.prefix.length)
 }
 
-/** Returns the narrowest rule for a client. `address` is the result of `ipPrefixOf`. */
+/** Returns the narrowest rule for a client. `address` is the result of `ruleAddressOf`. */
 export function findRule(rules: readonly StoredRule[], address: string): StoredRule | undefined {
-  return rules.find(({ prefix }) => address.startsWith(prefix))
+  return rules.find(
+    ({ prefix, isDefault }) => address.startsWith(prefix) && !(isDefault && address.endsWith(NEEDS_GRANT)),
+  )
 }

@@ -2,7 +2,6 @@
 import * as v from 'valibot'
 import { formatAddress } from '../../base/network.ts'
 import { type ExportKind, rulesSchema } from '../exports/export-admin.ts'
-import { THIS_MACHINE } from '../exports/rules.ts'
 import type { FileSystemMachine } from './state/machine.ts'
 
 const quotaBytes = v.nullish(v.pipe(v.number(), v.safeInteger(), v.minValue(1)))
@@ -10,7 +9,7 @@ const quotaBytes = v.nullish(v.pipe(v.number(), v.safeInteger(), v.minValue(1)))
 export const fileSystemKind: ExportKind<FileSystemMachine> = {
   service: 'files',
   noun: 'file system',
-  creation: v.strictObject({ quotaBytes, rules: v.optional(rulesSchema, () => [...THIS_MACHINE]) }),
+  creation: v.strictObject({ quotaBytes, rules: v.optional(rulesSchema) }),
   changes: { configure: { input: v.strictObject({ quotaBytes, rules: v.optional(rulesSchema) }) } },
   async describe(fileSystem) {
     const { rules, quotaBytes, bytes, inodes } = await fileSystem.read('describe', {})

@@ -1,7 +1,6 @@
 /** Describes volumes for their operators. */
 import * as v from 'valibot'
 import { type ExportKind, nameSchema, rulesSchema } from '../exports/export-admin.ts'
-import { THIS_MACHINE } from '../exports/rules.ts'
 import { VOLUME_BYTES_MAX } from './state/header.ts'
 import type { VolumeMachine } from './state/machine.ts'
 
@@ -21,7 +20,7 @@ const named = v.strictObject({ name: nameSchema })
 export const volumeKind: ExportKind<VolumeMachine> = {
   service: 'volumes',
   noun: 'volume',
-  creation: v.strictObject({ size, rules: v.optional(rules, () => [...THIS_MACHINE]) }),
+  creation: v.strictObject({ size, rules: v.optional(rules) }),
   changes: {
     configure: { input: v.partial(v.strictObject({ size, rules })) },
     snapshot: { input: named },

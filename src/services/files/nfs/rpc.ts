@@ -8,7 +8,6 @@
  */
 import type { Clock } from '../../../base/clock.ts'
 import { crc32c } from '../../../base/crc32c.ts'
-import { ipPrefixOf } from '../../../base/ip-address.ts'
 import { fingerprint } from '../../../security/hashes.ts'
 import { type PortLoad, RequestWindow } from '../../exports/request-window.ts'
 import { ProtocolViolation, type TcpClient } from '../../tcp-client.ts'
@@ -40,7 +39,7 @@ const NO_AUTH = { flavor: Flavor.NONE, body: Buffer.alloc(0) }
 
 export interface Call {
   readonly client: TcpClient
-  /** The client's address, as a result of `ipPrefixOf`. */
+  /** The client's address, as a result of `ruleAddressOf`. */
   readonly address: string
   /** Undefined with AUTH_NONE. */
   readonly user: ValueOf<typeof authSys> | undefined
@@ -78,10 +77,9 @@ type Memory = Awaited<ReturnType<TcpClient['allocate']>>
 type Reply = { body: ValueOf<typeof replyBody>; procedure?: Procedure; result?: unknown }
 
 /** Rejects when the connection has closed, or with the first failure of a call. */
-export async function serveRpc(client: TcpClient, server: RpcServer): Promise<void> {
+export async function serveRpc(client: TcpClient, address: string, server: RpcServer): Promise<void> {
   const window = new RequestWindow(server.load, CALLS_MAX)
   const mark = Buffer.alloc(4)
-  const address = ipPrefixOf(client.host) ?? ''
   const silence = server.clock.after(FIRST_CALL_MS, () => client.close(), 'nfs-first-call')
   const failure = Promise.withResolvers<never>()
   const end = () => window.end()

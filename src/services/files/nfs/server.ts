@@ -1,6 +1,7 @@
 /** Serves NFS and MOUNT on one port. It turns the failures of procedures into statuses, and counts calls. */
 import { type BlobLogs, Refusal } from '../../../blob-log/blob-log.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
+import { ruleAddressOf } from '../../exports/rules.ts'
 import type { ServiceHost } from '../../service.ts'
 import type { TcpClient, TcpHandler } from '../../tcp-client.ts'
 import type { FileSystemMachine } from '../state/machine.ts'
@@ -10,7 +11,7 @@ import { procedures } from './procedures.ts'
 import { type Call, type Messages, serveRpc } from './rpc.ts'
 import { FileSystems } from './target.ts'
 
-type Host = Pick<ServiceHost, 'clock' | 'logger' | 'metrics'>
+type Host = Pick<ServiceHost, 'clock' | 'logger' | 'metrics' | 'isProtected'>
 
 const MOUNT_ADVICE: Readonly<Record<string, string>> = {
   ACCES: "the address list lacks the client, or a folder's mode forbids it: see `loggerhead files describe`",
@@ -23,7 +24,8 @@ function logRefusal(logger: Host['logger'], { host }: TcpClient, cause: string, 
   logger.limited(`mount ${cause}`, fields, `the client ${host} of NFS ${text}`, 'info')
 }
 
-export function openNfs({ clock, logger, metrics }: Host, logs: BlobLogs<FileSystemMachine>): TcpHandler {
+export function openNfs(host: Host, logs: BlobLogs<FileSystemMachine>): TcpHandler {
+  const { clock, logger, metrics } = host
   const systems = new FileSystems(logs, clock)
   const mount = mountProcedures(systems)
   /** The number of answers, by procedure and status. */
@@ -87,6 +89,9 @@ export function openNfs({ clock, logger, metrics }: Host, logs: BlobLogs<FileSys
   metrics.gauge('loggerhead_files_connections', 'Open connections of NFS clients.', () => connections)
   return client => {
     connections++
-    return serveRpc(client, { clock, programs, bytes, load, onOtherVersion }).finally(() => connections--)
+    const address = ruleAddressOf(client.host, host)
+    return serveRpc(client, address, { clock, programs, bytes, load, onOtherVersion }).finally(
+      () => connections--,
+    )
   }
 }

@@ -58,7 +58,7 @@ export interface User extends Record<'uid' | 'gid', number> {
   readonly groups: readonly number[]
 }
 
-/** The user that a client has named, and the client's address as a result of `ipPrefixOf`. */
+/** The user that a client has named, and the client's address as a result of `ruleAddressOf`. */
 export interface Caller extends User {
   readonly address: string
 }

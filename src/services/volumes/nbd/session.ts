@@ -2,9 +2,9 @@
  * One client: who it is, and what the access rules allow it. A client without a certificate is the user
  * ANONYMOUS. The state machine checks the address list, in every command and every query.
  */
-import { ipPrefixOf } from '../../../base/ip-address.ts'
 import { Operation } from '../../../security/acl.ts'
 import type { Principal } from '../../../security/authorizer.ts'
+import { ruleAddressOf } from '../../exports/rules.ts'
 import { hold } from '../../exports/wait-for-leader.ts'
 import type { ServiceHost } from '../../service.ts'
 import type { TcpClient } from '../../tcp-client.ts'
@@ -25,7 +25,7 @@ export class Session {
     this.host = host
     this.client = client
     this.stopping = stopping
-    this.address = ipPrefixOf(client.host) ?? ''
+    this.address = ruleAddressOf(client.host, host)
     this.principal = { user: 'ANONYMOUS', host: client.host }
   }
 

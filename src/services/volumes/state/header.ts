@@ -76,7 +76,7 @@ export function putHeader(transaction: Transaction, header: Header): void {
   putJson(transaction, HEADER, header)
 }
 
-/** Returns the rule for a client's address, which is a result of `ipPrefixOf`. */
+/** Returns the rule for a client's address, which is a result of `ruleAddressOf`. */
 export function requireRule({ rules }: Header, address: string, isWrite = false): StoredRule {
   const rule = findRule(rules, address)
   if (!rule)

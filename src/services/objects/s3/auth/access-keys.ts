@@ -40,7 +40,7 @@ export function keyLookupFor(host: Host, request: Pick<HttpRequest, 'clientHost'
       if (isFixed) return { user: accessKeyId, secret: String(secret) }
       const key = accessKeys.find(accessKeyId)
       // Otherwise any client of the Kafka port could get around the fixed key's secret.
-      if (key && secret && accessKeys.areFree())
+      if (key && secret && !host.isProtected)
         throw s3Error(
           'InvalidAccessKeyId',
           'Beside the fixed key, others count only if the cluster has logins or access rules.',
