@@ -27,7 +27,7 @@ import { commitSeed } from '../support/commit.ts'
 import { batchSuite } from './batches.ts'
 import { kafkaSuites } from './kafka/suites.ts'
 import type { Usage } from './probe.ts'
-import { type ProbedBroker, startProbedBroker } from './probed-broker.ts'
+import { combineUsage, type ProbedBroker, startProbedBroker, startProbedCluster } from './probed-broker.ts'
 import { securedServicesSuite, servicesSuite } from './services.ts'
 import type { HostileRequest, HostileSuite } from './suite.ts'
 
@@ -64,7 +64,8 @@ const mebibytes = (bytes: number) => `${Math.round(bytes / 2 ** 20)} MiB`
 const turnsMs: number[] = []
 
 if (!values.sources) currentBuild()
-for (const suite of SUITES) if (new RegExp(values.suite).test(suite.name)) await runSuite(suite)
+for (const suite of SUITES)
+  if (new RegExp(values.suite).test(suite.name) && (values.long || !suite.nodes)) await runSuite(suite)
 const withinTarget = turnsMs.filter(ms => ms <= TURN_CPU_MS_TARGET).length
 console.log(
   `seed ${values.seed}: ${withinTarget} of ${turnsMs.length} requests had no turn above ${TURN_CPU_MS_TARGET} ms; ` +
@@ -75,7 +76,11 @@ process.exit(report.finish())
 async function runSuite(suite: HostileSuite): Promise<void> {
   const start = async () => {
     const { sources } = values
-    const broker = await startProbedBroker({ ...(await suite.options()), ...(sources && { sources }) })
+    const options = await Array.fromAsync({ length: suite.nodes ?? 1 }, async (_, index) => ({
+      ...(await suite.options(index)),
+      ...(sources && { sources }),
+    }))
+    const broker = await (suite.nodes ? startProbedCluster(options) : startProbedBroker(options[0]!))
     return { broker, requests: await suite.generate(broker) }
   }
   let target = await start()
@@ -87,17 +92,18 @@ async function runSuite(suite: HostileSuite): Promise<void> {
     } catch (error) {
       report.fail(name, [
         `the broker has ended or hangs: ${error}`,
-        lastLines(target.broker.logFile).slice(-2_000),
+        ...target.broker.nodes.map(({ logFile }) => lastLines(logFile).slice(-2_000)),
       ])
-      await target.broker.remove()
+      for (const node of target.broker.nodes) await node.remove()
       target = await start()
     }
   }
-  const log = parseLog(readFileSync(target.broker.logFile, 'utf8'))
+  const { nodes } = target.broker
+  const log = nodes.flatMap(({ logFile }) => parseLog(readFileSync(logFile, 'utf8')))
   report.judge(`${suite.name}: the log shows no defect`, findDefects(log))
   // A profile is written only at an orderly stop.
-  if (process.env.HOSTILE_NODE_OPTIONS) await target.broker.stop()
-  await target.broker.remove()
+  if (process.env.HOSTILE_NODE_OPTIONS) await Promise.all(nodes.map(node => node.stop()))
+  for (const node of nodes) await node.remove()
 }
 
 /** Returns the indexes of the requests to send. */
@@ -114,21 +120,19 @@ async function runRequest(broker: ProbedBroker, request: HostileRequest, name: s
   const problems = new Set<string>()
   const figures: string[] = []
   for (const copies of new Set([1, Number(values.copies)])) {
-    const readings = await runRound(broker, request, copies, problems)
-    const peak = (key: keyof Usage) => Math.max(...readings.map(usage => usage[key]))
-    const turnMs = Math.round(peak('turnCpuMsMax'))
-    const cpuMs = Math.round(readings.reduce((sum, usage) => sum + usage.cpuMs, 0))
+    const usage = (await runRound(broker, request, copies, problems)).reduce(combineUsage)
+    const turnMs = Math.round(usage.turnCpuMsMax)
     if (copies === 1) turnsMs.push(turnMs)
     figures.push(
-      `×${copies}: turn ${turnMs} of ${cpuMs} ms, heap ${mebibytes(peak('heapBytesMax'))}, ` +
-        `buffers ${mebibytes(peak('externalBytesMax'))}`,
+      `×${copies}: turn ${turnMs} of ${Math.round(usage.cpuMs)} ms, heap ${mebibytes(usage.heapBytesMax)}, ` +
+        `buffers ${mebibytes(usage.externalBytesMax)}`,
     )
     if (values.long && turnMs > TURN_CPU_MS_MAX)
       problems.add(measured(`×${copies}: a turn took ${turnMs} ms`))
-    if (peak('turnAllocatedBytesMax') > TURN_ALLOCATED_BYTES_MAX)
-      problems.add(`×${copies}: a turn allocated ${mebibytes(peak('turnAllocatedBytesMax'))}`)
-    if (peak('externalBytesMax') > EXTERNAL_BYTES_MAX)
-      problems.add(`×${copies}: buffers took ${mebibytes(peak('externalBytesMax'))}`)
+    if (usage.turnAllocatedBytesMax > TURN_ALLOCATED_BYTES_MAX)
+      problems.add(`×${copies}: a turn allocated ${mebibytes(usage.turnAllocatedBytesMax)}`)
+    if (usage.externalBytesMax > EXTERNAL_BYTES_MAX)
+      problems.add(`×${copies}: buffers took ${mebibytes(usage.externalBytesMax)}`)
   }
   report.judge(`${name} (${figures.join('; ')})`, [...problems])
 }
@@ -189,7 +193,10 @@ async function observe(
     if (await Promise.race([end.answered ?? sleep(POLL_MS), sleep(POLL_MS)])) break
     const usage = await broker.takeUsage()
     readings.push(usage)
-    idlePolls = usage.cpuMs + (starvedMs() - starvedBeforeMs) / 8 < IDLE_CPU_MS ? idlePolls + 1 : 0
+    idlePolls =
+      usage.cpuMs + (starvedMs() - starvedBeforeMs) / 8 < IDLE_CPU_MS * broker.nodes.length
+        ? idlePolls + 1
+        : 0
     plateauCpuMs += Math.max(usage.cpuMs, IDLE_CPU_MS)
     const bytes = usage.heapBytesMax + usage.externalBytesMax
     if (bytes < peakBytes + GROWTH_BYTES) continue

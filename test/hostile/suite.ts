@@ -18,7 +18,10 @@ export interface HostileRequest {
 
 export interface HostileSuite {
   readonly name: string
-  options(): BrokerOptions | Promise<BrokerOptions>
+  /** The size of the cluster, which only the long form starts. Default: a single broker. */
+  readonly nodes?: number
+  /** Returns the options of a node. The first has the index 0. */
+  options(index: number): BrokerOptions | Promise<BrokerOptions>
   /**
    * Fills a new broker with large state, and returns the requests against it, always in the same order. They
    * should build their bytes only when they are used.

@@ -2,20 +2,27 @@
  * Sends frames on many connections at the same moment. A connection that got a short response is used again,
  * because 500 logins cost more than most floods. A long response is never read.
  */
+
 import { connect, type Socket } from 'node:net'
+import { connect as connectTls } from 'node:tls'
+
+export interface PoolTarget {
+  readonly port: number
+  /** The broker's process. */
+  readonly pid: number
+  readonly usesTls: boolean
+}
 
 export class ConnectionPool {
-  readonly #port: number
-  readonly #brokerPid: number
+  readonly #target: PoolTarget
   readonly #login: readonly Buffer[]
   readonly #idle = new Set<Socket>()
   /** The writes of the current round. Each is known when its connection has logged in. */
   #writes: Promise<() => void>[] = []
 
   /** Each new connection first sends the frames of `login`, one after the response to the other. */
-  constructor(port: number, brokerPid: number, login: readonly Buffer[]) {
-    this.#port = port
-    this.#brokerPid = brokerPid
+  constructor(target: PoolTarget, login: readonly Buffer[]) {
+    this.#target = target
     this.#login = login
   }
 
@@ -23,8 +30,7 @@ export class ConnectionPool {
   send(frame: Buffer, signal: AbortSignal): Promise<void> {
     return new Promise(resolve => {
       const write = (socket: Socket) => {
-        // A reset leaves no port in TIME_WAIT, of which a long run would need too many.
-        const reset = () => socket.destroyed || socket.resetAndDestroy()
+        const reset = () => this.#close(socket)
         signal.addEventListener('abort', reset)
         socket.once('close', resolve).write(frame)
         socket.once('data', (chunk: Buffer) => {
@@ -41,28 +47,36 @@ export class ConnectionPool {
   /** Stops the broker while all connections write, so that it finds their requests in one turn. */
   async flush(): Promise<void> {
     const writes = await Promise.all(this.#writes.splice(0))
-    process.kill(this.#brokerPid, 'SIGSTOP')
+    process.kill(this.#target.pid, 'SIGSTOP')
     for (const write of writes) write()
-    process.kill(this.#brokerPid, 'SIGCONT')
+    process.kill(this.#target.pid, 'SIGCONT')
   }
 
   closeIdle(): void {
-    for (const socket of this.#idle) socket.resetAndDestroy()
+    for (const socket of this.#idle) this.#close(socket)
     this.#idle.clear()
+  }
+
+  /** A reset leaves no port in TIME_WAIT, of which a long run would need too many. */
+  #close(socket: Socket): void {
+    if (this.#target.usesTls || socket.destroyed) socket.destroy()
+    else socket.resetAndDestroy()
   }
 
   #take(): Promise<Socket> {
     for (const socket of this.#idle) if (this.#idle.delete(socket)) return Promise.resolve(socket)
     return new Promise((resolve, reject) => {
       const frames = [...this.#login]
-      const socket = connect({ host: '127.0.0.1', port: this.#port, noDelay: true })
+      const { port, usesTls } = this.#target
+      const address = { host: '127.0.0.1', port, noDelay: true }
+      const socket = usesTls ? connectTls({ ...address, rejectUnauthorized: false }) : connect(address)
       const sendNext = () => {
         if (frames.length > 0) socket.once('data', sendNext).write(frames.shift()!)
         else resolve(socket.off('close', fail))
       }
       const fail = () => reject(new Error('the login has failed'))
       socket.on('error', () => {}).on('close', () => this.#idle.delete(socket))
-      socket.on('connect', sendNext).on('close', fail)
+      socket.on(usesTls ? 'secureConnect' : 'connect', sendNext).on('close', fail)
     })
   }
 }

@@ -8,8 +8,9 @@ import { plausibleRequest } from './plausible-request.ts'
 
 /**
  * Returns the ids of the topics. `size` is the number of partitions in topic 0, of its producers, and so on.
+ * Each request tries the nodes of `clients` in turn, until it reaches its leader or coordinator.
  */
-export async function createLargeState(client: RawClient, size: number): Promise<string[]> {
+export async function createLargeState(clients: readonly RawClient[], size: number): Promise<string[]> {
   const topicIds: string[] = []
   /** `values` has a value, or a function of the entry's number, for some paths. */
   const send = (
@@ -17,14 +18,16 @@ export async function createLargeState(client: RawClient, size: number): Promise
     lengths: Record<string, number>,
     values: Record<string, unknown> = {},
     version?: number,
-  ) =>
-    until(
+  ) => {
+    let attempts = 0
+    return until(
       name,
       async () => {
         const { api, versions } = handlers.find(({ api }) => api.name === name)!
         const replace = (path: string, _: unknown, index: number) =>
           typeof values[path] === 'function' ? values[path](index) : values[path]
         const request = plausibleRequest(api, version ?? versions[1], topicIds, { lengths, replace })
+        const client = clients[attempts++ % clients.length]!
         const response = await client.request(api, version ?? versions[1], request)
         const failure = /rrorCode":(-?[1-9]\d*).{0,200}/.exec(JSON.stringify(response))
         if (!failure) return response
@@ -33,6 +36,7 @@ export async function createLargeState(client: RawClient, size: number): Promise
       },
       60_000,
     )
+  }
   const times = (count: number, run: (index: number) => Promise<unknown>) =>
     Promise.all(Array.from({ length: Math.ceil(count) }, (_, index) => run(index)))
 
@@ -41,6 +45,7 @@ export async function createLargeState(client: RawClient, size: number): Promise
     { topics: size / 2 },
     {
       'topics.name': (index: number) => `topic-${index}`,
+      'topics.replicationFactor': clients.length,
       'topics.numPartitions': (index: number) => (index === 0 ? size : 1),
     },
   )

@@ -10,6 +10,7 @@ import { CreateAcls } from '../../../src/protocol/messages/create-acls.ts'
 import { SaslAuthenticate } from '../../../src/protocol/messages/sasl-authenticate.ts'
 import { SaslHandshake } from '../../../src/protocol/messages/sasl-handshake.ts'
 import { CLUSTER_NAME, Operation, ResourceType } from '../../../src/security/acl.ts'
+import { certificateText } from '../../support/certificates.ts'
 import { RawClient } from '../../support/raw-client.ts'
 import type { HostileRequest, HostileSuite } from '../suite.ts'
 import { ConnectionPool } from './connection-pool.ts'
@@ -19,11 +20,16 @@ import { type HostileFrames, hostileFramesOf } from './variations.ts'
 const PASSWORD = 'hostile-password'
 const HOUR_MS = '3600000'
 
+const JAAS = `org.apache.kafka.common.security.plain.PlainLoginModule required user_allowed="${PASSWORD}" user_denied="${PASSWORD}";`
+const TLS_SETTINGS = {
+  'ssl.keystore.key': certificateText('server.pem'),
+  'ssl.keystore.certificate.chain': certificateText('server.pem'),
+}
+
 const SETTINGS = {
   'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
   'super.users': 'User:ANONYMOUS',
   'sasl.enabled.mechanisms': 'PLAIN',
-  'listener.name.sasl_plaintext.plain.sasl.jaas.config': `org.apache.kafka.common.security.plain.PlainLoginModule required user_allowed="${PASSWORD}" user_denied="${PASSWORD}";`,
   'delegation.token.secret.key': 'a-secret-for-hostile-requests',
   // The members of the large groups send no further heartbeats.
   ...Object.fromEntries(
@@ -44,31 +50,64 @@ const ORDER = [
 ]
 const rankOf = (name: string) => ORDER.findIndex(pattern => pattern.test(name))
 
+interface Scene {
+  /** Missing for a client that has not authenticated. */
+  readonly user?: string
+  /** Chooses the forms by their names. */
+  readonly wanted: RegExp
+  readonly stateSize: number
+  readonly nodes?: number
+  readonly usesTls?: boolean
+}
+
 export const kafkaSuites = [
-  suiteOf('kafka', 'allowed', /./),
-  // A refusal walks a request's lists and repeats its names. The other forms end before it, or are not read.
-  suiteOf('kafka without rights', 'denied', /^(?!.*(degenerate|huge| topology))/),
-  suiteOf('kafka before authentication', undefined, /^Sasl|^ApiVersions|everything$/),
+  suiteOf('kafka', { user: 'allowed', wanted: /./, stateSize: 1_000 }),
+  // A refusal walks a request's lists and repeats its names. It reads nothing else.
+  suiteOf('kafka without rights', {
+    user: 'denied',
+    wanted: /(has many|long strings in) (?!topology)|everything$/,
+    stateSize: 1_000,
+  }),
+  suiteOf('kafka before authentication', { wanted: /^Sasl|^ApiVersions|everything$/, stateSize: 10 }),
+  // What is new here is what brokers forward to each other or replicate, so queries are left out.
+  suiteOf('kafka on three nodes with TLS', {
+    user: 'allowed',
+    wanted: /^(?!\w*(Describe|List|Read|Streams)).*has (many \w+(\.partition\w*)?$|huge)/,
+    stateSize: 200,
+    nodes: 3,
+    usesTls: true,
+  }),
 ]
 
-function suiteOf(name: string, user: string | undefined, wanted: RegExp): HostileSuite {
-  let port = 0
+function suiteOf(name: string, { user, wanted, stateSize, nodes, usesTls = false }: Scene): HostileSuite {
+  const protocol = usesTls ? 'SASL_SSL' : 'SASL_PLAINTEXT'
+  const settings = {
+    ...SETTINGS,
+    ...(usesTls && TLS_SETTINGS),
+    [`listener.name.${protocol.toLowerCase()}.plain.sasl.jaas.config`]: JAAS,
+  }
+  const ports: number[] = []
   return {
     name,
-    async options() {
-      port = await freePort()
-      return { settings: SETTINGS, listeners: [`SASL_PLAINTEXT://127.0.0.1:${port}`] }
+    ...(nodes && { nodes }),
+    async options(index) {
+      ports[index] = await freePort()
+      return { settings, listeners: [`${protocol}://127.0.0.1:${ports[index]}`] }
     },
     async generate(broker) {
-      const client = await RawClient.connect(broker.port)
-      const topicIds = await createLargeState(client, user ? 1_000 : 10)
+      const clients = await Promise.all(broker.nodes.map(({ port }) => RawClient.connect(port)))
+      const topicIds = await createLargeState(clients, stateSize)
+      const login = loginOf(user ?? '')
+      const poolsAfter = (steps: number) =>
+        broker.nodes.map(
+          ({ pid }, index) =>
+            new ConnectionPool({ port: ports[index]!, pid, usesTls }, login.slice(0, steps)),
+        )
+      const [usual, afterHandshake] = [poolsAfter(user ? 2 : 0), poolsAfter(1)]
       let built: { form: HostileFrames; frames: Buffer[] } | undefined
       let mayHaveBegunLogin = false
-      const login = loginOf(user ?? '')
-      const poolAfter = (steps: number) => new ConnectionPool(port, broker.pid, login.slice(0, steps))
-      const [usual, afterHandshake] = [poolAfter(user ? 2 : 0), poolAfter(1)]
       const requestOf = (form: HostileFrames): HostileRequest => {
-        const pool = !user && form.name.startsWith('SaslAuthenticate') ? afterHandshake : usual
+        const pools = !user && form.name.startsWith('SaslAuthenticate') ? afterHandshake : usual
         let copies = 0
         return {
           name: form.name,
@@ -76,16 +115,16 @@ function suiteOf(name: string, user: string | undefined, wanted: RegExp): Hostil
             if (built?.form !== form) built = { form, frames: form.build() }
             copies = 0
             // A login that has begun changes what a connection may send next.
-            if (mayHaveBegunLogin) pool.closeIdle()
+            if (mayHaveBegunLogin) for (const pool of pools) pool.closeIdle()
             mayHaveBegunLogin = !user || form.name.startsWith('Sasl')
-            await allowEverything(client)
+            await allowEverything(clients[0]!)
           },
-          whenSent: () => pool.flush(),
-          // The first copy sends all sizes, and each further one the next size.
+          whenSent: async () => void (await Promise.all(pools.map(pool => pool.flush()))),
+          // The first copy sends all sizes to all nodes, and each further one the next of these.
           send(signal) {
-            const { frames } = built!
-            const own = copies++ === 0 ? frames : [frames[copies % frames.length]!]
-            return Promise.all(own.map(frame => pool.send(frame, signal)))
+            const all = pools.flatMap(pool => built!.frames.map(frame => () => pool.send(frame, signal)))
+            const own = copies++ === 0 ? all : [all[copies % all.length]!]
+            return Promise.all(own.map(send => send()))
           },
         }
       }
