@@ -47,6 +47,10 @@ export interface DecodeLimits {
   readonly heapRatio: number
   /** Largest size of all strings of one message together. By default, there is no limit. */
   readonly textBytesMax?: number
+  /**
+   * Largest size of all fields of type `bytes` together; see `isOversized`. By default, there is no limit.
+   */
+  readonly copiedBytesMax?: number
 }
 
 export const DECODE_LIMITS: DecodeLimits = { elementsMax: 100_000, heapRatio: 8 }
@@ -71,6 +75,7 @@ export class Reader {
   readonly #limits: DecodeLimits
   #elementsLeft: number
   #heapBytesLeft: number
+  #copiedBytes = 0
 
   constructor(buffer: Buffer, position = 0, end = buffer.length, limits = DECODE_LIMITS) {
     this.buffer = buffer
@@ -88,6 +93,14 @@ export class Reader {
   /** The number of elements in all arrays that were read so far. */
   get elements(): number {
     return this.#limits.elementsMax - this.#elementsLeft
+  }
+
+  /**
+   * Whether the message exceeds `copiedBytesMax`. Its further bytes are views of the frame, so it is only
+   * good for building a refusal.
+   */
+  get isOversized(): boolean {
+    return this.#copiedBytes > (this.#limits.copiedBytesMax ?? Infinity)
   }
 
   /** Returns a new reader for the same message, which begins at `position`. */
@@ -202,21 +215,21 @@ export class Reader {
    * reused.
    */
   bytes(what = ''): Buffer {
-    return ownCopyOf(this.records(what))
+    return this.#copy(this.records(what))
   }
 
   nullableBytes(what = ''): Buffer | null {
     const slice = this.nullableRecords(what)
-    return slice && ownCopyOf(slice)
+    return slice && this.#copy(slice)
   }
 
   compactBytes(what = ''): Buffer {
-    return ownCopyOf(this.compactRecords(what))
+    return this.#copy(this.compactRecords(what))
   }
 
   compactNullableBytes(what = ''): Buffer | null {
     const slice = this.compactNullableRecords(what)
-    return slice && ownCopyOf(slice)
+    return slice && this.#copy(slice)
   }
 
   /** Reads bytes that have no length prefix. Returns a view of the buffer. */
@@ -349,6 +362,11 @@ export class Reader {
     if (size > this.end - at) this.#failShort(size, what)
     this.position = at + size
     return at
+  }
+
+  #copy(slice: Buffer): Buffer {
+    this.#copiedBytes += slice.length
+    return this.isOversized ? slice : ownCopyOf(slice)
   }
 
   #text(length: number, what: string): string {

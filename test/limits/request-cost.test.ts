@@ -7,6 +7,7 @@ import { DescribeProducers } from '../../src/protocol/messages/describe-producer
 import { Fetch } from '../../src/protocol/messages/fetch.ts'
 import { ListGroups } from '../../src/protocol/messages/list-groups.ts'
 import { ListOffsets } from '../../src/protocol/messages/list-offsets.ts'
+import { SyncGroup } from '../../src/protocol/messages/sync-group.ts'
 import { buildBatch } from '../../src/protocol/record.ts'
 import { createTopic, produce, startLiveBroker } from '../support/live-broker.ts'
 
@@ -88,6 +89,20 @@ test('many strings that V8 would hash alike are refused', async () => {
   const { client } = await startLiveBroker()
   const statesFilter = times(200, index => String(index).padStart(17_000))
   expect((await client.request(ListGroups, 4, { statesFilter })).errorCode).toBe(INVALID_REQUEST)
+})
+
+test('binary fields above 16 MiB together are refused before a handler sees them', async () => {
+  const { client } = await startLiveBroker()
+  const sync = async (members: number) => {
+    const assignments = times(members, index => ({
+      memberId: `m${index}`,
+      assignment: Buffer.alloc(1 << 20),
+    }))
+    const request = { groupId: 'g', generationId: 1, memberId: 'm0', assignments }
+    return (await client.request(SyncGroup, 3, request)).errorCode
+  }
+  expect(await sync(17)).toBe(INVALID_REQUEST)
+  expect(await sync(16)).not.toBe(INVALID_REQUEST)
 })
 
 test('repeated entries are answered as Apache Kafka answers them', async () => {

@@ -29,6 +29,8 @@ export type EncodedResponse = Buffer[] | null
 const API_KEYS_MAX = 100
 /** Strings are decoded into the heap in one turn. The longest names of 30,000 topics have less than half. */
 const TEXT_BYTES_MAX = 16 << 20
+/** The largest such fields are the assignments of a group, for which Kafka has 1 MiB by default. */
+const COPIED_BYTES_MAX = 16 << 20
 
 /** The number of requests that were served for one API, and how long they took. */
 export interface Traffic {
@@ -67,6 +69,7 @@ export class Dispatcher implements RequestDispatcher {
       elementsMax: config.value('loggerhead.request.elements.max'),
       heapRatio: config.value('loggerhead.request.heap.ratio'),
       textBytesMax: TEXT_BYTES_MAX,
+      copiedBytesMax: COPIED_BYTES_MAX,
     }
     for (const handler of handlers) {
       this.#handlers[handler.api.key] = handler

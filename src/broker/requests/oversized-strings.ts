@@ -4,6 +4,7 @@
  * - Handlers join a name with each entry below it, as in a key for a topic and a partition. A name of 32 kB
  *   above 30,000 partitions would become a gigabyte.
  * - V8 hashes a very long string by its length alone, so a set of them takes quadratic time.
+ * - Byte strings other than records are copied, hashed and forwarded whole, each in one turn.
  */
 import { KafkaError } from '../../protocol/errors.ts'
 import type { Reader } from '../../protocol/reader.ts'
@@ -20,6 +21,8 @@ const PAYLOADS = ['committedMetadata', 'value']
 
 /** Returns the error for a request that `reader` has decoded, or undefined if its strings are harmless. */
 export function validateStrings(request: object, reader: Reader): KafkaError | undefined {
+  if (reader.isOversized)
+    return new KafkaError('INVALID_REQUEST', 'The binary fields of the request are too large.')
   if (reader.elements <= LONG_STRINGS_MAX || reader.textBytes < 500) return undefined
   let [joinedLength, longStrings] = [0, 0]
   const count = (length: number) => {

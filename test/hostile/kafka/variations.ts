@@ -115,7 +115,8 @@ export function* hostileFramesOf(
     for (const path of pathsOf('bytes').filter(path => fresh.includes(path)))
       yield {
         name: `${api.name} v${version} has huge ${path}`,
-        build: () => [500_000, 90 << 20].map(bytes => frameOf(setting(path, Buffer.alloc(bytes, 'a,=')))),
+        build: () =>
+          [500_000, 15 << 20, 90 << 20].map(bytes => frameOf(setting(path, Buffer.alloc(bytes, 'a,=')))),
       }
     if (version < versions[1]) continue
     yield form('asks for everything', [{}, { replace: greedy('') }])
