@@ -86,7 +86,10 @@ export function takeOut(refusal: Refusal, request: AnyBody): { rest: AnyBody | n
   if (depth === 0) return { rest: null, response: blank(shape.fields, shape.error, request, refusal) }
   const level = shape.levels[0]!
   const names = level.names!.list
-  const { rest, refused } = split(refusal, 0, request[names] as readonly unknown[], NOWHERE)
+  const templates = shape.levels.map(({ fields, error }, index) =>
+    blank(fields, index + 1 === depth ? error : undefined, {}, refusal),
+  )
+  const { rest, refused } = split({ ...refusal, templates }, 0, request[names] as readonly unknown[], NOWHERE)
   return {
     rest: rest.length > 0 ? { ...request, [names]: rest } : null,
     response: { ...blank(shape.fields, undefined, request, refusal), [level.list]: refused },
@@ -100,7 +103,7 @@ export function takeOut(refusal: Refusal, request: AnyBody): { rest: AnyBody | n
 export function refuseByPosition(refusal: Refusal, entries: readonly unknown[]): AnyBody {
   const { fields, levels } = refusal.shape
   const { list, error, ...level } = levels[0]!
-  const refused = entries.map(() => blank(level.fields, error, {}, refusal))
+  const refused = new Array(entries.length).fill(blank(level.fields, error, {}, refusal))
   return { ...blank(fields, undefined, {}, refusal), [list]: refused }
 }
 
@@ -143,12 +146,18 @@ export function writeOver(refusal: Refusal, response: AnyBody): AnyBody {
   return { ...response, ...errorIn(shape.fields, shape.error, refusal) }
 }
 
-function split(refusal: Refusal, index: number, entries: readonly unknown[], outer: Place) {
+/** `templates` has an entry of the response for each level, without its name. */
+function split(
+  refusal: Refusal & { readonly templates: readonly AnyBody[] },
+  index: number,
+  entries: readonly unknown[],
+  outer: Place,
+) {
   const { shape, depth, part } = refusal
   const level = shape.levels[index]!
   const rest: unknown[] = []
   const refused: AnyBody[] = []
-  const template = blank(level.fields, index + 1 === depth ? level.error : undefined, {}, refusal)
+  const template = refusal.templates[index]!
   for (const entry of entries) {
     const place = placeOf(level, entry, outer, part)
     if (index + 1 === depth) {
@@ -163,7 +172,9 @@ function split(refusal: Refusal, index: number, entries: readonly unknown[], out
       rest.push(entry)
       continue
     }
-    refused.push({ ...entryFor(level, entry, template), [inner.list]: parts.refused })
+    const outerEntry = entryFor(level, entry, template)
+    outerEntry[inner.list] = parts.refused
+    refused.push(outerEntry)
     if (parts.rest.length > 0) rest.push({ ...(entry as AnyBody), [names]: parts.rest })
   }
   return { rest, refused }
@@ -184,7 +195,7 @@ function covers(part: Part, place: Place): boolean {
  * Builds the entry of the response for one entry of the request, such as a partition. `template` contains
  * the error.
  */
-function entryFor(level: Level, entry: unknown, template: AnyBody): AnyBody {
+function entryFor(level: Level, entry: unknown, template: AnyBody): Record<string, unknown> {
   const result: Record<string, unknown> = { ...template }
   for (const { request, response } of level.names!.keys)
     result[response] = request === null ? entry : (entry as AnyBody)[request]
