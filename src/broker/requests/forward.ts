@@ -4,6 +4,7 @@
  * Clients may send such requests to any broker. The asked broker answers when it has replayed the outcome
  * itself, so that the client finds it there with its next request.
  */
+
 import { type Clock, pause } from '../../base/clock.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { PeerMethod } from '../../cluster/links/peer-methods.ts'
@@ -12,6 +13,7 @@ import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import type { AnyApi } from '../../protocol/schema.ts'
 import type { AnyBody, RequestContext } from '../context.ts'
 import { frameOf, readResponse } from './broker-request.ts'
+import { CONTROLLER_BUSY } from './forwarded-load.ts'
 import { refuseAll } from './refuse-all.ts'
 import { encodeSender, type Sender } from './sender.ts'
 import { wireErrorOf } from './wire-error.ts'
@@ -21,6 +23,7 @@ const TIMEOUT_MS = 30_000
 /** Time to wait until the cluster has a controller. */
 const ELECTION_MS = 3_000
 const RETRY_MS = 20
+const BUSY_RETRY_MS_MAX = 1_000
 
 /** Sends a request to the controller, and returns its response. If that fails, returns an error response. */
 export async function forward(
@@ -64,8 +67,8 @@ export interface Asker {
 }
 
 /**
- * Sends a request to the controller. Waits for a moment if the cluster has none. Rejects with
- * REQUEST_TIMED_OUT if it is unknown whether the request was carried out.
+ * Sends a request to the controller. Waits for a moment if the cluster has none, and while it is busy.
+ * Rejects with REQUEST_TIMED_OUT if it is unknown whether the request was carried out.
  */
 export async function askController(
   { cluster, clock }: Asker,
@@ -77,16 +80,22 @@ export async function askController(
 ): Promise<AnyBody> {
   const frame = frameOf(api, version, clientId, request)
   const client = encodeSender(sender)
-  const deadline = clock.mono() + ELECTION_MS
+  const beganMs = clock.mono()
   const timeoutMs = typeof request.timeoutMs === 'number' ? Math.max(request.timeoutMs, 1_000) : TIMEOUT_MS
   for (;;) {
     try {
       const response = await cluster.peers.callController(PeerMethod.FORWARD, frame, timeoutMs, client)
       return readResponse(api, version, response)
     } catch (error) {
-      // The controller has just changed, and the request was not carried out.
-      if (errorCodeOf(error) !== ErrorCode.NOT_CONTROLLER || clock.mono() >= deadline) throw error
+      // After these two errors, the request was not carried out.
+      const code = errorCodeOf(error)
+      const waitedMs = clock.mono() - beganMs
+      if (code === CONTROLLER_BUSY.code) {
+        if (waitedMs >= timeoutMs) throw new KafkaError('REQUEST_TIMED_OUT', CONTROLLER_BUSY.message)
+        await pause(clock, Math.min(RETRY_MS + waitedMs / 2, BUSY_RETRY_MS_MAX), 'busy-controller')
+      } else if (code === ErrorCode.NOT_CONTROLLER && waitedMs < ELECTION_MS) {
+        await pause(clock, RETRY_MS, 'await-controller')
+      } else throw error
     }
-    await pause(clock, RETRY_MS, 'await-controller')
   }
 }

@@ -1,9 +1,12 @@
 /** Serves requests that other brokers have passed on, or have sent on their own behalf. */
+
 import { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import { NO_CLIENT, type PeerClient } from '../../cluster/links/peers.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { BrokerContext, ClientSoftware, Held, Session } from '../context.ts'
 import type { EncodedResponse } from './dispatch.ts'
+import { ForwardedLoad } from './forwarded-load.ts'
+import { flowOf } from './request-scheduler.ts'
 import { decodeSender } from './sender.ts'
 
 const SIZE_BYTES = 4
@@ -19,10 +22,17 @@ interface RequestDispatcher {
 }
 
 /** Begins to serve the requests of Kafka's protocol that come from other brokers. */
-export function serveOtherBrokers({ cluster }: BrokerContext, dispatcher: RequestDispatcher): void {
+export function serveOtherBrokers(
+  { cluster, clock, resources }: BrokerContext,
+  dispatcher: RequestDispatcher,
+): void {
+  const load = new ForwardedLoad()
   cluster.peers.handle(PeerMethod.FORWARD, ({ body, client }) => {
     if (!cluster.isController) throw new KafkaError('NOT_CONTROLLER')
-    return serve(dispatcher, body, client)
+    const run = () => serve(dispatcher, body, client)
+    if (decodeSender(client).isInternal) return run()
+    const flow = flowOf(`API ${body.readUInt16BE(0)}`, client)
+    return load.run(flow, body.length, resources.scheduler.isOverrun(clock.mono()), run)
   })
   cluster.peers.handle(PeerMethod.SERVE_BROKER, ({ body }) => serveAsBroker(dispatcher, body))
 }
