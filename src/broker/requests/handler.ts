@@ -8,6 +8,7 @@ import { decodeLeading, encode } from '../../protocol/codec.ts'
 import { ErrorCode, type KafkaError } from '../../protocol/errors.ts'
 import { encodeResponse } from '../../protocol/header.ts'
 import { RESPONSE_LIMITS, Reader } from '../../protocol/reader.ts'
+import type { RequestBudget } from '../../protocol/request-budget.ts'
 import type { AnyApi, AnyField, Api, Decoded, Encodable, Fields } from '../../protocol/schema.ts'
 import { Writer } from '../../protocol/writer.ts'
 import type { AnyBody, BrokerContext, PendingResponse, RequestContext } from '../context.ts'
@@ -131,10 +132,12 @@ function serveMetered<Request extends Fields, Response extends Fields>(
   const work = {
     api: api.name,
     isQuery: parts.kind === 'query',
+    overlaps: parts.overlaps ?? false,
     expectsResponse: expectsResponse(decoded()),
     memory: parts.kind === 'poll' ? polling : serving,
     requestBytes,
     forget: () => (received.request = undefined),
+    decode: decoded,
     serve: () => serveDecoded(api, parts, decoded(), context),
     refuse: (error: KafkaError) => refuse(api, decoded(), context, error),
   }
@@ -149,8 +152,21 @@ function serveDecoded<Request extends Fields, Response extends Fields>(
 ): Buffer[] | null | Promise<Buffer[] | null> {
   if (context.broker.throttle.countsTime) return serveTimed(api, parts, request, context)
   const answer = answerTo(api, parts, request, context)
+  if (context.budget) return respondAfterPause(api, answer, context, context.budget)
   if (isPromise(answer)) return answer.then(response => response && respond(api, response, context))
   return answer && respond(api, answer, context)
+}
+
+/** A response that took long to build takes long to encode, so it gets a turn of its own for that. */
+async function respondAfterPause<Request extends Fields, Response extends Fields>(
+  api: Api<Request, Response>,
+  answer: Served<Response>,
+  context: RequestContext,
+  budget: RequestBudget,
+): Promise<Buffer[] | null> {
+  const response = await answer
+  await budget.pause()
+  return response && respond(api, response, context)
 }
 
 /**

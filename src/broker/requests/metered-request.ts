@@ -21,6 +21,8 @@ import type { WorkingMemory } from './working-memory.ts'
 const SLICE_MS = 4
 /** A longer slice has mostly waited, for example for the disk. */
 const COUNTED_SLICE_MS_MAX = 20
+/** A request that needs more heap has taken a slice to decode. It is about 2,000 entries. */
+const QUICK_DECODE_BYTES = 1 << 20
 /** Time on the event loop after which a query is refused. */
 const QUERY_MS_MAX = 10_000
 
@@ -30,12 +32,15 @@ const NO_ROOM = new KafkaError('REQUEST_TIMED_OUT', 'the response must wait for 
 export interface MeteredWork {
   readonly api: string
   readonly isQuery: boolean
+  /** Whether the next request of the connection may start while this one is served. */
+  readonly overlaps: boolean
   readonly expectsResponse: boolean
   readonly memory: WorkingMemory
   /** The estimated heap for the decoded request. */
   readonly requestBytes: number
-  /** Drops the decoded request. `serve` and `refuse` decode it again. */
+  /** Drops the decoded request, until `decode` is called. */
   forget(): void
+  decode(): void
   serve(): Buffer[] | null | Promise<Buffer[] | null>
   refuse(error: KafkaError): Buffer[]
 }
@@ -96,6 +101,10 @@ export class MeteredRequest implements BudgetLimits {
 
   async #attempt(): Promise<Buffer[] | null> {
     const { clock, resources } = this.#context.broker
+    const { api, overlaps, requestBytes } = this.#work
+    this.#work.decode()
+    if (requestBytes > QUICK_DECODE_BYTES && !overlaps)
+      await resources.scheduler.nextTurn(flowOf(api, this.#context.session))
     this.#failure = undefined
     this.#sliceBeganMs = clock.mono()
     this.#context.budget = new RequestBudget(this)
