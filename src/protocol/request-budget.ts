@@ -17,6 +17,7 @@ export interface BudgetLimits {
 
 const UNLIMITED: BudgetLimits = { pause: () => undefined, requireRoom() {} }
 const STARTS_PER_STEP = 16
+const ENTRIES_PER_PART = 256
 const STRUCT_BYTES = 48
 const ELEMENT_BYTES = 24
 
@@ -56,6 +57,22 @@ export class RequestBudget {
       if (started.length % STARTS_PER_STEP === 0) await this.pause()
     }
     return Promise.all(started)
+  }
+
+  /**
+   * Passes the entries to `answer` in parts, one after another, and joins the results. It is for work that
+   * cannot yield, such as a change of the metadata. An ordinary request is a single part.
+   */
+  async answerInParts<Entry, Result>(
+    entries: readonly Entry[],
+    answer: (part: Entry[]) => Promise<readonly Result[]>,
+  ): Promise<Result[]> {
+    const results: Result[] = []
+    for (let at = 0; at < entries.length; at += ENTRIES_PER_PART) {
+      results.push(...(await answer(entries.slice(at, at + ENTRIES_PER_PART))))
+      await this.pause()
+    }
+    return results
   }
 
   /**

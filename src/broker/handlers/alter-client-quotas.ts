@@ -5,8 +5,12 @@
  * A change takes effect with the next request, and is kept after a restart. `broker/quotas` enforces the
  * quotas.
  */
+import type { QuotaAlteration } from '../../cluster/controller/client-quota-alteration.ts'
+import { type QuotaEntity, quotaEntityKey, sortedEntity } from '../../cluster/metadata/client-quotas.ts'
 import { AlterClientQuotas } from '../../protocol/messages/alter-client-quotas.ts'
+import type { RequestContext } from '../context.ts'
 import { handler } from '../requests/handler.ts'
+import { budgetOf } from '../requests/metered-request.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
 export const alterClientQuotas = handler(AlterClientQuotas, {
@@ -17,23 +21,38 @@ export const alterClientQuotas = handler(AlterClientQuotas, {
     'request_percentage limits the time on the event loop, from decoding a request until its handler first waits. ' +
     'A new client starts with the quota of one window (quota.window.size.seconds) instead of all windows. ' +
     'Host names are not resolved, except localhost.',
-  async handle(request, { broker }) {
-    const alterations = request.entries.map(({ entity, ops }) => ({
-      entity: new Map(entity.map(({ entityType, entityName }) => [entityType, entityName])),
-      ops,
-    }))
-    try {
-      const altered = await broker.cluster.admin.alterClientQuotas(alterations, request.validateOnly)
-      return {
-        entries: altered.map(({ entity, error }) => ({
-          errorCode: error?.code ?? 0,
-          errorMessage: error?.message ?? null,
-          entity: Array.from(entity, ([entityType, entityName]) => ({ entityType, entityName })),
-        })),
-      }
-    } catch (error) {
-      const { errorCode, errorMessage } = wireErrorOf(error, broker)
-      return { entries: request.entries.map(({ entity }) => ({ errorCode, errorMessage, entity })) }
-    }
+  async handle(request, context) {
+    const budget = budgetOf(context)
+    const byEntity = new Map<string, QuotaAlteration[]>()
+    await budget.startEach(request.entries, ({ entity: parts, ops }) => {
+      const entity = new Map(parts.map(({ entityType, entityName }) => [entityType, entityName]))
+      const key = quotaEntityKey(sortedEntity(entity))
+      // The first entry counts, and one more makes it a duplicate.
+      byEntity.set(key, [...(byEntity.get(key)?.slice(0, 1) ?? []), { entity, ops }])
+    })
+    const alterPart = (part: QuotaAlteration[][]) => alter(part.flat(), request.validateOnly, context)
+    return { entries: await budget.answerInParts([...byEntity.values()], alterPart) }
   },
 })
+
+async function alter(
+  alterations: readonly QuotaAlteration[],
+  validateOnly: boolean,
+  { broker }: RequestContext,
+) {
+  try {
+    const altered = await broker.cluster.admin.alterClientQuotas(alterations, validateOnly)
+    return altered.map(({ entity, error }) => ({
+      errorCode: error?.code ?? 0,
+      errorMessage: error?.message ?? null,
+      entity: wireEntityOf(entity),
+    }))
+  } catch (error) {
+    const failure = wireErrorOf(error, broker)
+    return alterations.map(({ entity }) => ({ ...failure, entity: wireEntityOf(entity) }))
+  }
+}
+
+function wireEntityOf(entity: QuotaEntity) {
+  return Array.from(entity, ([entityType, entityName]) => ({ entityType, entityName }))
+}

@@ -2,16 +2,19 @@
  * AlterPartitionReassignments: begins to move partitions to other brokers, or cancels that. The answer comes
  * when the move is recorded, and ListPartitionReassignments shows its progress.
  */
+
 import { PLANNER_CLIENT_ID } from '../../cluster/balance/plan.ts'
 import { AlterPartitionReassignments } from '../../protocol/messages/alter-partition-reassignments.ts'
 import { handler } from '../requests/handler.ts'
+import { budgetOf } from '../requests/metered-request.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
 export const alterPartitionReassignments = handler(AlterPartitionReassignments, {
   versions: [0, 1],
   isForController: true,
   notes: `The balancer leaves the partitions where they are from then on, unless the client id is ${PLANNER_CLIENT_ID}.`,
-  async handle({ topics, allowReplicationFactorChange }, { broker, clientId }) {
+  async handle({ topics, allowReplicationFactorChange }, context) {
+    const { broker, clientId } = context
     const moves = topics.flatMap(({ name, partitions }) =>
       partitions.map(({ partitionIndex, replicas: nodes }) => ({ topic: name, partitionIndex, nodes })),
     )
@@ -19,7 +22,9 @@ export const alterPartitionReassignments = handler(AlterPartitionReassignments, 
       allowsOtherFactor: allowReplicationFactorChange,
       isByPerson: clientId !== PLANNER_CLIENT_ID,
     }
-    const errors = await broker.cluster.assignments.reassign(moves, rules)
+    const errors = await budgetOf(context).answerInParts(moves, part =>
+      broker.cluster.assignments.reassign(part, rules),
+    )
     let next = 0
     const responses = topics.map(({ name, partitions }) => ({
       name,

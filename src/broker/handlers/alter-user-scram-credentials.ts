@@ -19,33 +19,20 @@ export const alterUserScramCredentials = handler(AlterUserScramCredentials, {
   isForController: (_, context) => mayAlterCluster(context),
   notes: 'A deleted user loses its open connections with their next request.',
   async handle(request, context) {
-    const results = []
-    for (const part of partsOf(request)) {
-      results.push(...(await alter(part, context)))
-      await budgetOf(context).pause()
+    const deletions = Map.groupBy(request.deletions, ({ name }) => name)
+    const upsertions = Map.groupBy(request.upsertions, ({ name }) => name)
+    const revocations = Map.groupBy(request.revocations ?? [], ({ name }) => name)
+    const alterationsOf = (users: string[]) => ({
+      deletions: users.flatMap(user => deletions.get(user) ?? []),
+      upsertions: users.flatMap(user => upsertions.get(user) ?? []),
+      revocations: users.flatMap(user => revocations.get(user) ?? []),
+    })
+    const users = [...new Set([...deletions.keys(), ...upsertions.keys(), ...revocations.keys()])]
+    return {
+      results: await budgetOf(context).answerInParts(users, part => alter(alterationsOf(part), context)),
     }
-    return { results }
   },
 })
-
-/** Each password takes two hashes and a line in the log, so a large request becomes several changes. */
-const USERS_PER_CHANGE = 200
-
-/** Splits a request. All entries of one user are in the same part. */
-function* partsOf(request: CredentialAlterations): Iterable<CredentialAlterations> {
-  const deletions = Map.groupBy(request.deletions, ({ name }) => name)
-  const upsertions = Map.groupBy(request.upsertions, ({ name }) => name)
-  const revocations = Map.groupBy(request.revocations ?? [], ({ name }) => name)
-  const users = [...new Set([...deletions.keys(), ...upsertions.keys(), ...revocations.keys()])]
-  for (let at = 0; at < users.length; at += USERS_PER_CHANGE) {
-    const part = users.slice(at, at + USERS_PER_CHANGE)
-    yield {
-      deletions: part.flatMap(user => deletions.get(user) ?? []),
-      upsertions: part.flatMap(user => upsertions.get(user) ?? []),
-      revocations: part.flatMap(user => revocations.get(user) ?? []),
-    }
-  }
-}
 
 async function alter(request: CredentialAlterations, { broker, session }: RequestContext) {
   const { cluster, random, logger } = broker

@@ -2,20 +2,22 @@
  * DescribeUserScramCredentials: returns with which mechanisms users can log in, but none of their secrets. If
  * the request names no users, returns all of them.
  */
+
 import { ErrorCode, shortened } from '../../protocol/errors.ts'
 import { DescribeUserScramCredentials } from '../../protocol/messages/describe-user-scram-credentials.ts'
 import type { Credentials } from '../../security/credentials.ts'
 import { handler } from '../requests/handler.ts'
+import { budgetOf } from '../requests/metered-request.ts'
 
 export const describeUserScramCredentials = handler(DescribeUserScramCredentials, {
   versions: [0, 0],
   kind: 'query',
-  handle({ users }, { broker }) {
-    const { credentials } = broker.cluster.metadata
+  async handle({ users }, context) {
+    const { credentials } = context.broker.cluster.metadata
     const counts = new Map<string, number>()
     for (const { name } of users ?? []) counts.set(name, (counts.get(name) ?? 0) + 1)
     const names = counts.size > 0 ? counts.keys() : credentials.users
-    const results = Array.from(names, user =>
+    const results = await budgetOf(context).answerEach([...names], user =>
       counts.get(user)! > 1 ? repeated(user) : described(user, credentials),
     )
     return { errorCode: ErrorCode.NONE, errorMessage: '', results }

@@ -12,6 +12,7 @@
  * If a client requests an election for all partitions (null), the response omits those that need none, as in
  * Kafka.
  */
+
 import { forEachConcurrently } from '../../base/semaphore.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { nodesOf, type TopicImage } from '../../cluster/metadata/metadata.ts'
@@ -20,6 +21,7 @@ import { ElectLeaders } from '../../protocol/messages/elect-leaders.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
 import type { BrokerContext } from '../context.ts'
 import { handler } from '../requests/handler.ts'
+import { budgetOf } from '../requests/metered-request.ts'
 import { type WireError, wireErrorOf } from '../requests/wire-error.ts'
 
 const PREFERRED = 0
@@ -34,7 +36,8 @@ export const electLeaders = handler(ElectLeaders, {
   notes:
     'An unclean election lets the best remaining copy go on alone after a majority was lost. There is none if a majority can be reached.',
   isForController: ({ electionType }) => electionType === UNCLEAN || electionType === UNCLEAN_OR_EMPTY,
-  async handle({ electionType, topicPartitions }, { broker }) {
+  async handle({ electionType, topicPartitions }, context) {
+    const { broker } = context
     if (electionType === ADOPT || electionType === ADOPT_BY_FORCE)
       return adoptAll(topicPartitions ?? [], electionType === ADOPT_BY_FORCE, broker)
     if (![PREFERRED, UNCLEAN, UNCLEAN_OR_EMPTY].includes(electionType)) {
@@ -44,19 +47,23 @@ export const electLeaders = handler(ElectLeaders, {
     }
     const { cluster } = broker
     const wanted = topicPartitions ?? (await findDue(electionType, broker))
-    const due = wanted.flatMap(({ topic, partitions }) =>
-      partitions.map(index => findElection(cluster, topic, index, electionType)),
-    )
-    const elections = due.flatMap(one => (one instanceof KafkaError ? [] : [one]))
+    const budget = budgetOf(context)
+    const places = wanted.flatMap(({ topic, partitions }) => partitions.map(index => ({ topic, index })))
+    // A repeated partition has one election.
+    const found = new Map<string, Election | KafkaError>()
+    const due = await budget.startEach(places, ({ topic, index }) => {
+      const key = `${index} ${topic}`
+      if (!found.has(key)) found.set(key, findElection(cluster, topic, index, electionType))
+      return found.get(key)!
+    })
+    const elections = [...found.values()].flatMap(one => (one instanceof KafkaError ? [] : [one]))
     const failures = new Map<Election, unknown>()
     if (electionType === PREFERRED) await cluster.restoreLeaders(elections)
     else
-      await Promise.all(
-        elections.map(election =>
-          cluster.assignments
-            .recover(...election, electionType === UNCLEAN_OR_EMPTY)
-            .catch(error => failures.set(election, error)),
-        ),
+      await budget.startEach(elections, election =>
+        cluster.assignments
+          .recover(...election, electionType === UNCLEAN_OR_EMPTY)
+          .catch(error => failures.set(election, error)),
       )
     const results = due.map(one => {
       const failure = failures.get(one as Election)
