@@ -3,6 +3,7 @@
  * service with `Service.routes` needs no code here. One with a protocol of its own fails until it is in
  * `PROTOCOLS`.
  */
+
 import * as v from 'valibot'
 import { frameMessage } from '../../src/base/grpc/grpc-messages.ts'
 import { SeededRandom } from '../../src/base/random.ts'
@@ -13,6 +14,7 @@ import type { Services } from '../../src/services/catalogue.ts'
 import { etcdServices } from '../../src/services/etcd/grpc/etcd-services.ts'
 import type { StoreNode } from '../../src/services/etcd/grpc/store-node.ts'
 import { GATEWAY_ROUTES } from '../../src/services/etcd/http/gateway.ts'
+import { KEY_API_ROUTES } from '../../src/services/etcd/http/store-web.ts'
 import { MOUNT, NFS } from '../../src/services/files/nfs/messages.ts'
 import { Reader } from '../../src/services/files/nfs/xdr.ts'
 import { SERVICES } from '../../src/services/index.ts'
@@ -144,14 +146,6 @@ function messageOf(fields: ProtobufFields): never {
 }
 
 /** The plain API for keys has no table. It checks the login before it looks at the path. */
-const KEY_ROUTES = [
-  'GET /keys',
-  'GET /keys/:key',
-  'PUT /keys/:key',
-  'DELETE /keys/:key',
-  'POST /transactions',
-]
-
 async function storeProbes({ served }: Target): Promise<Probe[]> {
   const { store, clock } = served.broker.context
   const kv = await store.node()
@@ -174,7 +168,7 @@ async function storeProbes({ served }: Target): Promise<Probe[]> {
     const { request } = services[service]![name]!
     return httpProbe('kv', path, `POST ${path}`, JSON.stringify(messageToJson(request, messageOf(request))))
   })
-  return [...calls, ...gateway, ...KEY_ROUTES.map(line => routeProbe('kv', line.replace(' ', ' /kv/v1'), {}))]
+  return [...calls, ...gateway, ...Object.keys(KEY_API_ROUTES).map(line => routeProbe('kv', line, {}))]
 }
 
 const FORM = [

@@ -5,8 +5,9 @@
  * The `ETag` of a key is the revision of its last change. `If-Match` and `If-None-Match` compare it in the
  * same command that writes.
  */
+
 import type { Clock } from '../../../base/clock.ts'
-import type { HttpRequest, HttpResponse } from '../../../base/http/http.ts'
+import { type HttpRequest, type HttpResponse, pathOf } from '../../../base/http/http.ts'
 import type { ClientRights, KvAuthorizer } from '../../../kv/access/kv-authorizer.ts'
 import {
   Compare,
@@ -23,6 +24,7 @@ import { endOfPrefix, type Item, readItems } from '../../../kv/server/items.ts'
 import type { KvStore } from '../../../kv/server/kv-store.ts'
 import { completeMessage } from '../../../protocol/protobuf/protobuf-message.ts'
 import { successorOf } from '../../../storage/engine/key-order.ts'
+import type { Routes } from '../../router.ts'
 import { checkPut } from '../grpc/authorize.ts'
 import { leaseOfHex, readingOf, sessionOf } from '../grpc/call-options.ts'
 import { callerOf } from './caller.ts'
@@ -48,20 +50,23 @@ export interface KeyRequest {
   readonly transaction: InteractiveTransaction | undefined
 }
 
-/** Answers a request. `path` is the part of the path after `KEYS_PATH`. */
-export async function answerKeys(path: string, one: KeyRequest): Promise<HttpResponse> {
-  const { method } = one.request
-  const isList = path === '' || path === '/'
-  const key = keyOf(path)
-  if (method === 'GET' || method === 'HEAD') {
-    if (isList) return list(one)
-    one.rights.requireRead(key)
-    return one.query.has('wait') ? wait(key, one) : get(key, one)
-  }
-  if (method === 'PUT' && !isList) return put(key, one)
-  if (method === 'DELETE' && !isList) return remove(key, one)
-  const allow = isList ? 'GET, HEAD' : 'GET, HEAD, PUT, DELETE'
-  return json(405, { message: `use ${allow}` }, { allow })
+type KeyHandler = (key: Buffer, call: KeyRequest) => Promise<HttpResponse>
+
+/** `:key` is the whole rest of the path. */
+export const KEY_ROUTES: Routes<(call: KeyRequest) => Promise<HttpResponse>> = {
+  'GET /kv/v1/keys': list,
+  'GET /kv/v1/keys/:key': withKey(read),
+  'PUT /kv/v1/keys/:key': withKey(put),
+  'DELETE /kv/v1/keys/:key': withKey(remove),
+}
+
+function withKey(handle: KeyHandler) {
+  return (call: KeyRequest) => handle(keyOf(pathOf(call.request.url).slice(KEYS_PATH.length)), call)
+}
+
+function read(key: Buffer, call: KeyRequest): Promise<HttpResponse> {
+  call.rights.requireRead(key)
+  return call.query.has('wait') ? wait(key, call) : get(key, call)
 }
 
 /** Returns the bytes of a key in a path. Bytes that are not text are possible, too, such as `%FF`. */

@@ -4,18 +4,32 @@
  * The store starts with the first request for keys. Until then, health, version and metrics are answered
  * without it.
  */
+
 import { HttpError, type HttpRequest, type HttpResponse, pathOf, queryOf } from '../../../base/http/http.ts'
 import { SMALL_MESSAGE_BYTES } from '../../../base/rpc.ts'
 import { ALL_RIGHTS } from '../../../kv/access/kv-authorizer.ts'
 import { KvError, type KvErrorName } from '../../../kv/errors.ts'
+import { type RouteMatch, type Routes, routeFinder } from '../../router.ts'
 import type { EtcdMethods } from '../grpc/method.ts'
 import type { StoreNode } from '../grpc/store-node.ts'
 import { type OpeningOptions, StoreOpening, servicesWithoutStore } from '../grpc/store-opening.ts'
 import { answerGateway } from './gateway.ts'
 import { answerHealth, answerProbe, answerVersion } from './health.ts'
-import { answerKeys, KEYS_PATH } from './keys.ts'
+import { KEY_ROUTES, KEYS_PATH, type KeyRequest } from './keys.ts'
 import { failureOf, httpStatusOf, json, RequestError, text } from './responses.ts'
-import { TRANSACTIONS_PATH, Transactions, type TransactionsOptions } from './transactions.ts'
+import { Transactions, type TransactionsOptions } from './transactions.ts'
+
+interface KeyApiCall extends KeyRequest, RouteMatch {
+  readonly transactions: Transactions
+}
+
+export const KEY_API_ROUTES: Routes<(call: KeyApiCall) => HttpResponse | Promise<HttpResponse>> = {
+  ...KEY_ROUTES,
+  'POST /kv/v1/transactions': call => call.transactions.begin(call),
+  'POST /kv/v1/transactions/:id/commit': call => call.transactions.commit(call.parameters.id!, call),
+  'DELETE /kv/v1/transactions/:id': call => call.transactions.rollBack(call.parameters.id!, call.store),
+}
+const findRoute = routeFinder(KEY_API_ROUTES)
 
 /** The parameters of the paths that begin with `/kv/v1/`. */
 export const KEY_API_PARAMETERS =
@@ -103,7 +117,7 @@ export class StoreWeb {
   ): Promise<HttpResponse> {
     try {
       requireKnownParameters(query)
-      const { authorizer } = this.#options
+      const { authorizer, clock } = this.#options
       const { node } = await this.#opening.wait({ headers: request.header, signal: request.signal })
       const rights = authorizer.isOpenTo(request.header)
         ? ALL_RIGHTS
@@ -112,20 +126,40 @@ export class StoreWeb {
       const leader = query.get('redirect') === 'true' ? addressOfLeader(node) : undefined
       if (leader !== undefined) return { status: 307, headers: { location: `${leader}${request.url}` } }
       const { store } = node
-      const rest = (start: string) =>
-        `${path}/`.startsWith(`${start}/`) ? path.slice(start.length) : undefined
-      const [transactionPath, keyPath] = [rest(TRANSACTIONS_PATH), rest(KEYS_PATH)]
-      if (transactionPath !== undefined)
-        return await this.#transactions.answer(transactionPath, { request, query, store, authorizer, rights })
-      if (keyPath === undefined) return json(404, { message: 'there is no such path' })
-      const id = query.get('transaction')
-      const transaction = id === null ? undefined : this.#transactions.use(id, store)
-      const { clock } = this.#options
-      return await answerKeys(keyPath, { request, query, store, clock, authorizer, rights, transaction })
+      const route = findRoute(request.method, segmentsOf(path))
+      if (!('handler' in route)) return responseWithoutRoute(route.methods)
+      const transactions = this.#transactions
+      const id = path.startsWith(KEYS_PATH) ? query.get('transaction') : null
+      const transaction = id === null ? undefined : transactions.use(id, store)
+      const call = {
+        request,
+        query,
+        store,
+        clock,
+        authorizer,
+        rights,
+        transaction,
+        transactions,
+        parameters: route.parameters,
+      }
+      return await route.handler(call)
     } catch (error) {
+      if (error instanceof HttpError) return error.response
       return responseToError(error, path)
     }
   }
+}
+
+/** A key may have slashes, and bytes that are no text, so the router sees a placeholder instead. */
+function segmentsOf(path: string): string[] {
+  const hasKey = path.startsWith(`${KEYS_PATH}/`) && path !== `${KEYS_PATH}/`
+  return (hasKey ? `${KEYS_PATH}/:key` : path.replace(/\/$/, '')).split('/')
+}
+
+function responseWithoutRoute(methods: readonly string[]): HttpResponse {
+  if (methods.length === 0) return json(404, { message: 'there is no such path' })
+  const allow = methods.join(', ')
+  return json(405, { message: `use ${allow}` }, { allow })
 }
 
 /** The gateway has etcd's statuses. Only the API for keys asks for a password. */

@@ -28,7 +28,7 @@ import { sessionOf } from '../grpc/call-options.ts'
 import { callerOf } from './caller.ts'
 import { json, RequestError } from './responses.ts'
 
-export const TRANSACTIONS_PATH = '/kv/v1/transactions'
+const TRANSACTIONS_PATH = '/kv/v1/transactions'
 
 export interface TransactionsOptions {
   readonly clock: Clock
@@ -75,16 +75,6 @@ export class Transactions {
     this.#options = options
   }
 
-  /** Answers a request. `path` is the part of the path after `TRANSACTIONS_PATH`. */
-  async answer(path: string, one: TransactionRequest): Promise<HttpResponse> {
-    const { method } = one.request
-    const [, id = '', action] = path.split('/')
-    if (id === '') return method === 'POST' ? this.#begin(one) : refuse('POST')
-    if (action === undefined && method === 'DELETE') return this.#rollBack(id, one.store)
-    if (action !== 'commit') return refuse('DELETE')
-    return method === 'POST' ? this.#commit(id, one) : refuse('POST')
-  }
-
   /** Returns the transaction of a request. */
   use(id: string, store: KvStore): InteractiveTransaction {
     return this.#require(id, store).transaction
@@ -121,7 +111,7 @@ export class Transactions {
     return user === undefined ? [] : [...this.#open.values()].filter(one => one.user === user)
   }
 
-  async #begin({ query, store, rights: { user } }: TransactionRequest): Promise<HttpResponse> {
+  async begin({ query, store, rights: { user } }: TransactionRequest): Promise<HttpResponse> {
     const isolation = isolationOf(query)
     await store.whenCurrent()
     const { limits } = store
@@ -134,7 +124,7 @@ export class Transactions {
     return json(201, { id, revision: transaction.revision }, { location: `${TRANSACTIONS_PATH}/${id}` })
   }
 
-  #rollBack(id: string, store: KvStore): HttpResponse {
+  rollBack(id: string, store: KvStore): HttpResponse {
     const { outcome = 'known' } = this.#answered.get(id) ?? {}
     if (outcome !== 'known')
       return json(409, { message: 'the commit may have taken effect, so it is too late for a rollback' })
@@ -143,14 +133,14 @@ export class Transactions {
     return { status: 204 }
   }
 
-  async #commit(id: string, one: TransactionRequest): Promise<HttpResponse> {
-    const { request, store, authorizer } = one
+  async commit(id: string, call: TransactionRequest): Promise<HttpResponse> {
+    const { request, store, authorizer } = call
     const session = await sessionOf(request.header, authorizer)
     const answered = this.#answered.get(id)
     if (answered) return session && canRecall(answered, session) ? recall(store, session) : answered.answer
     if (session && !this.#open.has(id)) return recall(store, session)
     const open = this.#require(id, store)
-    const answer = commit(open.transaction, one, session)
+    const answer = commit(open.transaction, call, session)
     this.#end(id)
     const kept = this.#keep(id, answer, session)
     try {
@@ -235,8 +225,4 @@ async function recall(store: KvStore, session: Session): Promise<HttpResponse> {
 /** Returns whether the store has certainly written nothing. */
 function isRefusal(error: unknown): boolean {
   return error instanceof KvError && error.code !== Status.UNAVAILABLE
-}
-
-function refuse(allow: string): HttpResponse {
-  return json(405, { message: `use ${allow}` }, { allow })
 }
