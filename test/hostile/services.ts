@@ -1,6 +1,7 @@
 /**
  * The suites for all ports other than Kafka's. `services/` derives their requests from schemas and tables.
  */
+
 import { readFileSync } from 'node:fs'
 import { until } from '../../compat-tests/support/process.ts'
 import type { Services } from '../../src/services/catalogue.ts'
@@ -10,6 +11,7 @@ import type { ProbedBroker } from './probed-broker.ts'
 import { nbdRequestsOf, nfsRequestsOf } from './services/export-requests.ts'
 import { httpRequestsOf } from './services/http-requests.ts'
 import { httpRoutesOf } from './services/http-routes.ts'
+import { requestsOf, type Series } from './services/series.ts'
 import {
   ask,
   fillBucket,
@@ -45,11 +47,12 @@ export const servicesSuite: HostileSuite = {
       ...[fillStore, fillTopics, fillRegistry, fillVolume].map(fill => fill(target)),
     ])
     const routes = await httpRoutesOf(target, uploadId)
-    return readsFirst([
+    const all = [
       ...nbdRequestsOf(target),
       ...nfsRequestsOf(target, handles),
       ...routes.flatMap(route => [...httpRequestsOf(route, target)]),
-    ])
+    ]
+    return readsFirst(requestsOf(all, broker.pid))
   },
 }
 
@@ -70,15 +73,17 @@ export const securedServicesSuite: HostileSuite = {
     const stranger = { ports, login: {} }
     const admin = { ports, login: { authorization: `Basic ${btoa(`${ADMIN.name}:${ADMIN.password}`)}` } }
     const withToken = { ports, login: { token: '' } }
-    const prepare = async () => {
+    const logIn = async () => {
       withToken.login.token = JSON.parse(await ask(stranger, 'kv', 'POST /v3/auth/authenticate', ADMIN)).token
-      // Requests time out while the store still applies the writes of the last flood.
+    }
+    const prepare = async () => {
+      // The last request may have deleted the keys, or revoked the token.
       await until(
         'the store to be filled',
         () =>
           fillStore(withToken).then(
             () => true,
-            () => false,
+            () => logIn().then(() => false),
           ),
         120_000,
       )
@@ -88,14 +93,24 @@ export const securedServicesSuite: HostileSuite = {
       ...(await storeRequestsOf(stranger)),
       ...routes.flatMap(route => [...httpRequestsOf(route, stranger)]),
     ]
-      // Other fields are behind the same refusal. Wrong passwords come last, because they throttle the
-      // address.
-      .filter(({ name }) => /degenerate bodies|:path|reflection|health|authenticate|login/i.test(name))
+    const isPublic = ({ route }: Series) => /:path|reflection|health|authenticate|login/i.test(route)
+    // All fields of the other routes are behind the same refusal, and so are all larger bodies.
+    const refused = ofStranger
+      .filter(series => !isPublic(series) && /^(valid|degenerate bodies)$/.test(series.field))
+      .map(series => ({ ...series, builders: series.builders.slice(0, 8) }))
     return [
-      ...readsFirst(await storeRequestsOf(withToken))
+      ...readsFirst(requestsOf(await storeRequestsOf(withToken), broker.pid))
         .filter(({ name }) => !/authenticate/i.test(name))
         .map(request => ({ ...request, prepare })),
-      ...ofStranger.map(request => ({ ...request, name: `stranger, ${request.name}` })),
+      // Wrong passwords come last, because they throttle the address.
+      ...[
+        ...requestsOf(
+          refused,
+          broker.pid,
+          ({ route, field }) => `${route.split(' ')[0]}, all routes: ${field}`,
+        ),
+        ...requestsOf(ofStranger.filter(isPublic), broker.pid),
+      ].map(request => ({ ...request, name: `stranger, ${request.name}` })),
     ]
   },
 }

@@ -10,10 +10,10 @@ import {
   uint,
 } from '../../../src/services/volumes/nbd/protocol.ts'
 import { encodeCall, marked, type ProcedureName } from '../../support/nfs-client.ts'
-import type { HostileRequest } from '../suite.ts'
+import { type Series, series } from './series.ts'
 import { mapFields, shapeOfExample, variantsOf } from './shapes.ts'
 import { LARGE, type Target } from './state.ts'
-import { overTcp, series } from './transport.ts'
+import { overTcp } from './transport.ts'
 
 const SIZES = [4_096, 256 << 10, 32 << 20, 2 ** 31 - 1, 2 ** 32 - 1]
 
@@ -21,10 +21,11 @@ const SIZES = [4_096, 256 << 10, 32 << 20, 2 ** 31 - 1, 2 ** 32 - 1]
 const pipelined = (request: Buffer, count: number) =>
   Buffer.concat(Array(request.length > 2_000 ? 1 : count).fill(request))
 
-export function* nfsRequestsOf({ ports }: Target, handles: readonly Buffer[]): Generator<HostileRequest> {
+export function* nfsRequestsOf({ ports }: Target, handles: readonly Buffer[]): Generator<Series> {
   const port = ports.files!
   yield series(
-    'nfs: declared sizes',
+    'nfs',
+    'declared sizes',
     SIZES.map(size => () => overTcp(port, uint(4, size))),
   )
   for (const [name, { args }] of Object.entries({ ...MOUNT.procedures, ...NFS.procedures })) {
@@ -39,13 +40,15 @@ export function* nfsRequestsOf({ ports }: Target, handles: readonly Buffer[]): G
     }
     const examples = handles.map(handle => withValidFields(ones, handle))
     yield series(
-      `nfs ${name}: valid`,
+      `nfs ${name}`,
+      'valid',
       examples.map(example => () => send(example)),
     )
     const variants = examples.flatMap(example => [...variantsOf(shapeOfExample(example))])
     for (const [path, ofField] of Map.groupBy(variants, ({ path }) => path))
       yield series(
-        `nfs ${name}: ${path}`,
+        `nfs ${name}`,
+        path,
         ofField.flatMap(({ builders }) => builders).map(build => () => send(build())),
       )
   }
@@ -69,7 +72,7 @@ function withValidFields(value: unknown, handle: Buffer): unknown {
   )
 }
 
-export function* nbdRequestsOf({ ports }: Target): Generator<HostileRequest> {
+export function* nbdRequestsOf({ ports }: Target): Generator<Series> {
   const send = (ignoredBytes: number, ...parts: Buffer[]) =>
     overTcp(ports.volumes!, Buffer.concat([uint(4, 3), ...parts]), ignoredBytes)
   const text = (value: string) => Buffer.concat([uint(4, Buffer.byteLength(value)), Buffer.from(value)])
@@ -84,16 +87,19 @@ export function* nbdRequestsOf({ ports }: Target): Generator<HostileRequest> {
   }
   for (const [name, option] of Object.entries(Option)) {
     yield series(
-      `nbd ${name}: declared sizes`,
+      `nbd ${name}`,
+      'declared sizes',
       SIZES.map(size => () => send(GREETING.length, head(option, size))),
     )
     yield series(
-      `nbd ${name}: many messages`,
+      `nbd ${name}`,
+      'many messages',
       [head(option, 0), optionOf(option)].map(bytes => () => send(GREETING.length, pipelined(bytes, 5_000))),
     )
     for (const { path, builders } of variantsOf(shapeOfExample(example)))
       yield series(
-        `nbd ${name}: ${path}`,
+        `nbd ${name}`,
+        path,
         builders.map(build => () => send(GREETING.length, optionOf(option, build() as typeof example))),
       )
   }
@@ -103,7 +109,8 @@ export function* nbdRequestsOf({ ports }: Target): Generator<HostileRequest> {
     const requestOf = (size: number) =>
       Buffer.concat([uint(4, Magic.REQUEST), uint(4, command), uint(8, 1), uint(8, 0), uint(4, size)])
     yield series(
-      `nbd ${name}: declared sizes`,
+      `nbd ${name}`,
+      'declared sizes',
       SIZES.map(size => () => send(1_000, ...handshake, pipelined(requestOf(size), 200))),
     )
   }

@@ -1,8 +1,8 @@
 /** Derives hostile requests from the description of an HTTP route. */
-import type { HostileRequest } from '../suite.ts'
+import { type Series, series } from './series.ts'
 import { mapFields, objectShape, type Shape, shapeOfName, variantsOf } from './shapes.ts'
 import type { Target } from './state.ts'
-import { type HttpMessage, overHttp, series } from './transport.ts'
+import { type HttpMessage, overHttp } from './transport.ts'
 
 export interface HttpRoute {
   readonly port: string
@@ -38,14 +38,15 @@ export function optionalNames(optional: readonly string[], required: string[] = 
   return objectShape(Object.fromEntries(fields), required)
 }
 
-export function* httpRequestsOf(route: HttpRoute, { ports, login }: Target): Generator<HostileRequest> {
+export function* httpRequestsOf(route: HttpRoute, { ports, login }: Target): Generator<Series> {
   const { port, line, query = NOTHING, headers = NOTHING, body } = route
   const path = optionalNames([], line.match(/(?<=:)\w+/g) ?? [])
   const shape = objectShape({ path, query, headers, ...(body && { body }) })
   const valid = () => messageOf(route, shape.example as Parts, login)
   const requestOf = (name: string, changes: (() => Partial<HttpMessage>)[]) =>
     series(
-      `${port} ${line}: ${name}`,
+      `${port} ${line}`,
+      name,
       changes.map(change => () => overHttp(ports[port]!, { ...valid(), ...change() })),
     )
   yield requestOf('valid', [valid])

@@ -66,6 +66,15 @@ const REGISTRY_BODIES: Examples = [
 const S3_BODIES: Examples = [
   [/^DeleteObjects/, { Delete: { Object: [{ Key: LARGE }] } }],
   [/^Put.*Tagging/, { Tagging: { TagSet: { Tag: [{ Key: LARGE, Value: LARGE }] } } }],
+  [/^Put.*Versioning/, { VersioningConfiguration: { Status: 'Suspended' } }],
+  [
+    /^Put.*Notification/,
+    {
+      NotificationConfiguration: {
+        QueueConfiguration: [{ Id: LARGE, Queue: LARGE, Event: ['s3:ObjectCreated:*'] }],
+      },
+    },
+  ],
   [/^Complete/, { CompleteMultipartUpload: { Part: [{ PartNumber: 1, ETag: LARGE }] } }],
   [/^Put.*Cors/, { CORSConfiguration: { CORSRule: [{ AllowedOrigin: ['*'], AllowedMethod: 'GET' }] } }],
   [

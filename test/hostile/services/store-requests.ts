@@ -13,16 +13,16 @@ import { etcdServices } from '../../../src/services/etcd/grpc/etcd-services.ts'
 import type { EtcdMethod } from '../../../src/services/etcd/grpc/method.ts'
 import type { StoreNode } from '../../../src/services/etcd/grpc/store-node.ts'
 import { GATEWAY_ROUTES } from '../../../src/services/etcd/http/gateway.ts'
-import { KEY_API_PARAMETERS } from '../../../src/services/etcd/http/store-web.ts'
+import { KEY_API_PARAMETERS, KEY_API_ROUTES } from '../../../src/services/etcd/http/store-web.ts'
 import { openMemoryRegion, storeOf } from '../../support/memory-region.ts'
 import { MemoryAccounts } from '../../support/store-accounts.ts'
-import type { HostileRequest } from '../suite.ts'
 import { type HttpRoute, httpRequestsOf, optionalNames } from './http-requests.ts'
+import { type Series, series } from './series.ts'
 import { type Shape, shapeOfExample, shapeOfProtobuf, variantsOf } from './shapes.ts'
 import type { Target } from './state.ts'
-import { overHttp2, series } from './transport.ts'
+import { overHttp2 } from './transport.ts'
 
-export async function storeRequestsOf(target: Target): Promise<HostileRequest[]> {
+export async function storeRequestsOf(target: Target): Promise<Series[]> {
   const services = await listServices()
   const calls = Object.entries(services).flatMap(([service, methods]) =>
     Object.entries(methods).flatMap(([name, method]) => [...callsOf(`/${service}/${name}`, method, target)]),
@@ -33,11 +33,8 @@ export async function storeRequestsOf(target: Target): Promise<HostileRequest[]>
     return { port: 'kv', line: `POST ${path}`, body: shapeOf(request), encode }
   })
   const query = optionalNames(KEY_API_PARAMETERS)
-  for (const method of ['GET', 'PUT', 'DELETE']) {
-    const body = method === 'PUT' ? shapeOfExample('') : undefined
-    routes.push({ port: 'kv', line: `${method} /kv/v1/keys/:key`, query, body })
-  }
-  for (const line of ['GET /kv/v1/keys', 'POST /kv/v1/transactions']) routes.push({ port: 'kv', line, query })
+  for (const line of Object.keys(KEY_API_ROUTES))
+    routes.push({ port: 'kv', line, query, body: line.startsWith('PUT') ? shapeOfExample('') : undefined })
   return [...calls, ...routes.flatMap(route => [...httpRequestsOf(route, target)])]
 }
 
@@ -64,11 +61,12 @@ function shapeOf(request: ProtobufFields): Shape {
   }
 }
 
-function* callsOf(url: string, method: EtcdMethod, { ports, login }: Target): Generator<HostileRequest> {
+function* callsOf(url: string, method: EtcdMethod, { ports, login }: Target): Generator<Series> {
   const headers = () => ({ 'content-type': 'application/grpc', ...login })
   const requestOf = (name: string, bodies: (() => Buffer)[]) =>
     series(
-      `grpc ${url}: ${name}`,
+      `grpc ${url}`,
+      name,
       bodies.map(
         body => () => overHttp2(ports.kv!, { method: 'POST', url, headers: headers(), body: body() }),
       ),

@@ -3,8 +3,6 @@
  */
 import { connect as connectHttp2 } from 'node:http2'
 import { connect } from 'node:net'
-import { setTimeout as sleep } from 'node:timers/promises'
-import type { HostileRequest } from '../suite.ts'
 
 /** Sends one request. Unless it `reads`, it leaves the response to the broker after the first bytes. */
 export type Send = (signal: AbortSignal, reads: boolean) => Promise<void>
@@ -16,35 +14,8 @@ export interface HttpMessage {
   readonly body: Buffer
 }
 
-/** The time after which a series goes on although a request still waits, as a long poll does. */
-const PATIENCE_MS = 40
 const HTTP1_HEAD_BYTES_MAX = 16 << 10
 const HTTP2_HEAD_BYTES_MAX = 63 << 10
-
-/**
- * Joins the variants of one field. The first client of a round sends them all in turn, and reads the
- * responses. Each further client sends one, and does not read. A builder returns undefined if the protocol
- * cannot express its variant.
- */
-export function series(name: string, builders: readonly (() => Send | undefined)[]): HostileRequest {
-  const rounds = new WeakMap<AbortSignal, { sends: Send[]; clients: number }>()
-  return {
-    name,
-    async send(signal) {
-      const round = rounds.get(signal)
-      if (round) return round.sends[round.clients++ % round.sends.length]?.(signal, false)
-      const sends = builders.flatMap(build => build() ?? [])
-      rounds.set(signal, { sends, clients: 0 })
-      const responses: Promise<void>[] = []
-      for (const send of sends) {
-        if (signal.aborted) break
-        responses.push(send(signal, true))
-        await Promise.race([responses.at(-1), sleep(PATIENCE_MS)])
-      }
-      return Promise.all(responses)
-    },
-  }
-}
 
 /** Uses HTTP/1.1, unless only HTTP/2 has room for the headers. */
 export function overHttp(port: number, message: HttpMessage): Send | undefined {
@@ -88,7 +59,7 @@ export function overHttp2(port: number, { method, url, headers, body }: HttpMess
         .on('error', () => {})
         .on('close', resolve)
         .end(body)
-      if (reads) stream.resume().on('end', resolve)
+      if (reads) stream.resume().on('end', () => session.destroy())
       else stream.on('response', () => resolve())
     })
 }
