@@ -11,7 +11,7 @@ import type { ProbedBroker } from './probed-broker.ts'
 import { nbdRequestsOf, nfsRequestsOf } from './services/export-requests.ts'
 import { httpRequestsOf } from './services/http-requests.ts'
 import { httpRoutesOf } from './services/http-routes.ts'
-import { requestsOf, type Series } from './services/series.ts'
+import { joinedRequestsOf, requestsOf, type Series } from './services/series.ts'
 import {
   ask,
   fillBucket,
@@ -93,22 +93,18 @@ export const securedServicesSuite: HostileSuite = {
       ...(await storeRequestsOf(stranger)),
       ...routes.flatMap(route => [...httpRequestsOf(route, stranger)]),
     ]
+    const ofAdmin = (await storeRequestsOf(withToken)).filter(({ route }) => !/authenticate/i.test(route))
     const isPublic = ({ route }: Series) => /:path|reflection|health|authenticate|login/i.test(route)
     // All fields of the other routes are behind the same refusal, and so are all larger bodies.
     const refused = ofStranger
       .filter(series => !isPublic(series) && /^(valid|degenerate bodies)$/.test(series.field))
       .map(series => ({ ...series, builders: series.builders.slice(0, 8) }))
     return [
-      ...readsFirst(requestsOf(await storeRequestsOf(withToken), broker.pid))
-        .filter(({ name }) => !/authenticate/i.test(name))
+      ...readsFirst(requestsOf(ofAdmin, broker.pid))
         .map(request => ({ ...request, prepare })),
       // Wrong passwords come last, because they throttle the address.
       ...[
-        ...requestsOf(
-          refused,
-          broker.pid,
-          ({ route, field }) => `${route.split(' ')[0]}, all routes: ${field}`,
-        ),
+        ...joinedRequestsOf('refused', refused, broker.pid),
         ...requestsOf(ofStranger.filter(isPublic), broker.pid),
       ].map(request => ({ ...request, name: `stranger, ${request.name}` })),
     ]

@@ -92,11 +92,9 @@ export async function httpRoutesOf(target: Target, uploadId: string): Promise<Ht
   const headers = optionalNames(COMMON_HEADERS)
   return [
     ...['http', 'kv', 'schemas', 'events', 's3'].map(port => ({ port, line: 'GET /:path', headers })),
-    ...['/', '/metrics', '/health/ready'].map(path => ({
-      port: 'http',
-      line: `GET ${path}`,
-      headers,
-    })),
+    { port: 'http', line: 'GET /', headers },
+    { port: 'http', line: 'GET /metrics', headers: optionalNames(['accept-encoding']) },
+    { port: 'http', line: 'GET /health/ready' },
     ...Object.keys(PROXY_ROUTES).flatMap(line => {
       const type = line.includes('/v3/') ? 'application/json' : PROXY_TYPE
       return withBodies({ port: 'events', line: line.replace(':cluster', cluster), type }, PROXY_BODIES)

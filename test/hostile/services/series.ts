@@ -29,24 +29,31 @@ const PATIENCE_POLLS_MAX = 60
  * Of this many clients in a flood, one sends the costliest variant of some field, and the rest that of all.
  */
 const MIXED_EVERY = 5
-const REPORTED_CPU_MS = 100
+const JOINED_SERIES = 24
+const REPORTED_CPU_MS = 40
 
 export function series(route: string, field: string, builders: Series['builders']): Series {
   return { route, field, builders }
 }
 
-/** Each route has a request for its valid form, one for its parser, and one for all its fields. */
-function requestNameOf({ route, field }: Series): string {
-  if (field === 'valid' || field === 'many messages') return `${route}: ${field}`
-  return `${route}: ${/^(degenerate bodies|an unknown field|declared sizes)$/.test(field) ? 'bodies' : 'fields'}`
+/** Each route has a request for its fields. Routes share their parsers, and so the requests against these. */
+export function requestsOf(all: readonly Series[], brokerPid: number): HostileRequest[] {
+  const isForParser = ({ route, field }: Series) =>
+    !route.startsWith('nbd') && /^(degenerate bodies|an unknown field|declared sizes)$/.test(field)
+  const byRoute = Map.groupBy(all.filter(series => !isForParser(series)), ({ route }) => route)
+  return [
+    ...Array.from(byRoute, ([route, group]) => requestOf(route, group, brokerPid)),
+    ...joinedRequestsOf('bodies', all.filter(isForParser), brokerPid),
+  ]
 }
 
-export function requestsOf(
-  all: readonly Series[],
-  brokerPid: number,
-  nameOf = requestNameOf,
-): HostileRequest[] {
-  return Array.from(Map.groupBy(all, nameOf), ([name, group]) => requestOf(name, group, brokerPid))
+/** Returns requests that each have the series of several routes of a port. */
+export function joinedRequestsOf(kind: string, all: readonly Series[], brokerPid: number): HostileRequest[] {
+  const requests: HostileRequest[] = []
+  for (const ofPort of Map.groupBy(all, ({ route }) => route.split(' ')[0]).values())
+    while (ofPort.length > 0)
+      requests.push(requestOf(`${ofPort[0]!.route} and following: ${kind}`, ofPort.splice(0, JOINED_SERIES), brokerPid))
+  return requests
 }
 
 /** The first client sends all variants in turn. Later ones are a flood, and do not read their responses. */
