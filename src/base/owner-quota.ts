@@ -33,6 +33,13 @@ export class OwnerQuota {
     return isFairShare(owner === undefined ? 0 : this.heldBy(owner) + growth, limit - this.#used - growth)
   }
 
+  /** Takes one unit, such as a slot for a download. Returns the function that frees it, unless it is refused. */
+  tryTake(owner: Owner, limit: number): (() => void) | undefined {
+    if (!this.allows(owner, 1, limit)) return undefined
+    this.add(owner, 1)
+    return () => this.add(owner, -1)
+  }
+
   /** Records that an owner's state has grown, or has shrunk if `amount` is negative. */
   add(owner: Owner, amount: number): void {
     this.#used += amount

@@ -4,6 +4,7 @@
  * Control batches are skipped. If the reader wants only committed records, aborted transactions are skipped
  * too (KIP-98). An aborted transaction extends from its first offset to its abort marker.
  */
+import { Compression } from '../protocol/compression.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import type { Inflater } from '../protocol/inflater.ts'
 import { findOtherMagic } from '../protocol/other-formats.ts'
@@ -39,6 +40,8 @@ export interface FetchedRecords {
   readonly records: FetchedRecord[]
   /** The offset from which to continue reading. It also passes batches whose records were all skipped. */
   readonly nextOffset: number
+  /** The memory that these records keep besides the response. */
+  readonly inflatedBytes: number
 }
 
 export interface DecodeLimits {
@@ -152,6 +155,7 @@ class BatchDecoder {
     const { cursor, count } = opened
     const origin = originOf(this.#bytes, this.#at)
     const copies = this.#limits.inflater !== undefined && count > 1 && isHugeBatch(opened, this.#bytes)
+    if (!copies && batch.codecOf(this.#bytes, this.#at) !== Compression.none) part.inflatedBytes += cursor.end
     while (cursor.recordsRead < count) {
       const { position, recordsRead } = cursor
       if (part.isFull) {
@@ -188,6 +192,7 @@ export function nextRecord(
 class Part {
   firstOffset: number
   nextOffset: number
+  inflatedBytes = 0
   readonly #headersMax: number | undefined
   #records: FetchedRecord[] = []
   #items = 0
@@ -213,6 +218,7 @@ class Part {
     this.#records.push(record)
     this.#items += 1 + cursor.headerCount
     this.#bytes += cursor.position - start
+    if (copies) this.inflatedBytes += cursor.position - start
     this.nextOffset = record.offset + 1
   }
 
@@ -222,10 +228,12 @@ class Part {
   }
 
   take(): FetchedRecords {
-    this.firstOffset = this.nextOffset
+    const { nextOffset, inflatedBytes } = this
+    this.firstOffset = nextOffset
+    this.inflatedBytes = 0
     this.#items = 0
     this.#bytes = 0
-    return { records: this.#records.splice(0), nextOffset: this.nextOffset }
+    return { records: this.#records.splice(0), nextOffset, inflatedBytes }
   }
 }
 

@@ -7,6 +7,7 @@
  * until the client's timeout. If retention has deleted the next offset, the reader continues at the start
  * offset of the log. An offset beyond the log end is an error.
  */
+import { copyOfRecord, payloadBytesOf } from '../protocol/record.ts'
 import { isError } from '../base/built-ins.ts'
 import { ErrorCode, KafkaError } from '../protocol/errors.ts'
 import { Fetch } from '../protocol/messages/fetch.ts'
@@ -48,6 +49,12 @@ export interface ReaderOptions {
    * first request to it.
    */
   ownsClient?: boolean
+  /**
+   * Gets the size of the reader's responses and decoded records whenever it changes. If it returns false, the
+   * reader stops. With this option, the list of a batch's records is valid only until the next batch is asked
+   * for.
+   */
+  mayRetain?: (bytes: number) => boolean
 }
 
 export interface ReadBatch extends TopicPartition {
@@ -79,10 +86,12 @@ type FetchResponse = DecodedResponseOf<typeof Fetch>
 type PartitionResponse = FetchResponse['responses'][number]['partitions'][number]
 
 interface Pending {
-  connection?: BrokerConnection
+  connection?: BrokerConnection | undefined
 }
 
 interface Arrival {
+  readonly source: number
+  readonly bytes: number
   readonly asked: readonly Progress[]
   readonly answer: FetchResponse | Error
 }
@@ -92,9 +101,11 @@ export class Reader {
   readonly #client: KafkaClient
   readonly #options: ReaderOptions
   readonly #progress = new Map<string, Progress>()
-  /** The pending request to each broker. */
+  /** The request to each broker that is pending, or whose response waits in `#arrivals`. */
   readonly #busy = new Map<number, Pending>()
   readonly #arrivals: Arrival[] = []
+  #responseBytes = 0
+  #inflatedBytes = 0
   #pauses: Pauses | undefined
   #wake = () => {}
   #isStopped = false
@@ -112,16 +123,29 @@ export class Reader {
     await this.#updateLeaders()
     while (this.#progress.size > 0 && !this.#isStopped) {
       this.#fetchIdle()
-      const arrival = await this.#next()
-      if (!arrival) return
-      yield* this.#take(arrival)
+      yield* this.#takeNext()
     }
   }
 
   /** Ends `batches`, even while it waits for a response. */
   stop(): void {
     this.#isStopped = true
+    this.#arrivals.length = 0
     this.#wake()
+  }
+
+  async *#takeNext(): AsyncGenerator<ReadBatch, void> {
+    const arrival = await this.#next()
+    if (!arrival) return
+    this.#busy.delete(arrival.source)
+    yield* this.#take(arrival)
+    this.#responseBytes -= arrival.bytes
+    this.#inflatedBytes = 0
+    this.#reportMemory()
+  }
+
+  #reportMemory(): void {
+    if (!this.#isStopped && this.#options.mayRetain?.(this.#responseBytes + this.#inflatedBytes) === false) this.stop()
   }
 
   async #next(): Promise<Arrival | undefined> {
@@ -149,9 +173,12 @@ export class Reader {
       const pending: Pending = {}
       this.#busy.set(source, pending)
       this.#fetch(source, asked, pending).then(answer => {
-        if (this.#busy.get(source) !== pending) return
-        this.#busy.delete(source)
-        this.#arrivals.push({ asked, answer })
+        if (this.#busy.get(source) !== pending || this.#isStopped) return
+        const bytes = isError(answer) ? 0 : recordBytesOf(answer)
+        pending.connection = undefined
+        this.#arrivals.push({ source, bytes, asked, answer })
+        this.#responseBytes += bytes
+        this.#reportMemory()
         this.#wake()
       })
     }
@@ -230,6 +257,8 @@ export class Reader {
     const parts = readFetched(bytes!, progress.offset, abortedTransactions ?? [], limits)
     try {
       for await (const found of parts) {
+        this.#inflatedBytes = found.inflatedBytes
+        this.#reportMemory()
         if (this.#isStopped) return
         progress.offset = found.nextOffset
         // A broker fills a response in the order of the request. So a busy partition must go last, or others
@@ -238,7 +267,11 @@ export class Reader {
         if (progress.offset < endOffset) this.#progress.set(keyOf(progress), progress)
         const records = found.records.filter(({ offset }) => offset < endOffset)
         const nextOffset = Math.min(progress.offset, endOffset)
+        const { mayRetain } = this.#options
+        if (mayRetain) detachIfSparse(records, this.#responseBytes + this.#inflatedBytes)
         yield { topic, partition, records, logStartOffset, lastStableOffset, highWatermark, nextOffset }
+        // V8 keeps the variable of the caller's loop until the next batch, which may take days.
+        if (mayRetain) records.length = 0
         if (nextOffset === endOffset || this.#isStopped) return
       }
     } catch (error) {
@@ -301,4 +334,16 @@ export class Reader {
     const topics = new Set([...this.#progress.values()].map(({ topic }) => topic))
     if (topics.size > 0) await this.#client.refresh([...topics])
   }
+}
+
+function recordBytesOf({ responses }: FetchResponse): number {
+  let bytes = 0
+  for (const { partitions } of responses) for (const { records } of partitions) bytes += records?.length ?? 0
+  return bytes
+}
+
+/** Copies records that are a small part of their buffers, so that a caller can count them by their own size. */
+function detachIfSparse(records: readonly FetchedRecord[], bufferBytes: number): void {
+  if (2 * records.reduce((sum, record) => sum + payloadBytesOf(record), 0) >= bufferBytes) return
+  for (const record of records) Object.assign(record, copyOfRecord(record))
 }

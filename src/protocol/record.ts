@@ -168,6 +168,13 @@ export function copyOfRecord({ offset, timestamp, key, value, headers }: BatchRe
   return { offset, timestamp, key: copy(key), value: copy(value), headers: copies }
 }
 
+/** Returns the size of a record's key, value and headers. */
+export function payloadBytesOf({ key, value, headers }: BatchRecord): number {
+  let bytes = (key?.length ?? 0) + (value?.length ?? 0)
+  for (const header of headers) bytes += header.key.length + (header.value?.length ?? 0)
+  return bytes
+}
+
 /** Returns the record at the cursor in a form that can be written again. Its headers stay encoded. */
 export function currentInput(batch: OpenBatch) {
   const { offsetDelta, key, value, encodedHeaders } = batch.cursor

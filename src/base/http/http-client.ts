@@ -20,6 +20,12 @@ import type { TlsClient, TlsContext } from '../tls.ts'
 import { isHeaderName } from './http.ts'
 import { type IncomingResponse, ResponseParser } from './response-parser.ts'
 
+/** A body whose pieces are made only as fast as the server reads them. It may be made twice. */
+export interface StreamedBody {
+  readonly length: number
+  pieces(): AsyncIterable<Uint8Array>
+}
+
 export interface OutgoingRequest {
   /** Any but HEAD and CONNECT, whose responses follow other rules. */
   readonly method: string
@@ -29,7 +35,7 @@ export interface OutgoingRequest {
   readonly path?: string
   /** All but `host` and `content-length`. */
   readonly headers: readonly (readonly [name: string, value: string])[]
-  readonly body: Uint8Array
+  readonly body: Uint8Array | StreamedBody
   /** Called when the request goes to a connection. If it fails before that, no server has seen it. */
   readonly onWrite?: () => void
 }
@@ -62,7 +68,8 @@ export function isValidHeader(name: string, value: string): boolean {
 /** A request in flight. */
 interface Exchange {
   readonly url: URL
-  readonly parts: readonly Uint8Array[]
+  readonly head: Buffer
+  readonly body: OutgoingRequest['body']
   readonly onWrite: OutgoingRequest['onWrite']
   readonly deadlineMs: number
   readonly timer: Timer
@@ -81,6 +88,8 @@ interface PooledConnection {
   exchange?: Exchange | undefined
   /** Whether the server may have closed it before the request arrived: it was idle, and is still silent. */
   mayBeStale?: boolean
+  /** The part of a streamed body that has not gone to the connection yet. */
+  unsentBytes?: number
 }
 
 export class HttpClient {
@@ -111,7 +120,8 @@ export class HttpClient {
     const expire = () => this.#fail(exchange, errorOf('ETIMEDOUT', `no whole response in ${timeoutMs} ms`))
     const exchange: Exchange = {
       url: request.url,
-      parts: [headOf(request), request.body],
+      head: headOf(request),
+      body: request.body,
       onWrite: request.onWrite,
       deadlineMs: clock.mono() + timeoutMs,
       timer: clock.after(timeoutMs, expire, 'http-client'),
@@ -182,7 +192,19 @@ export class HttpClient {
     pooled.mayBeStale = pooled.idleSinceMs !== undefined
     exchange.abort = () => this.#discard(pooled)
     exchange.onWrite?.()
-    pooled.connection.send(exchange.parts)
+    const { head, body } = exchange
+    if (!('pieces' in body)) pooled.connection.send([head, body])
+    else this.#stream(pooled, exchange, body).catch(error => this.#fail(exchange, error))
+  }
+
+  async #stream(pooled: PooledConnection, exchange: Exchange, body: StreamedBody): Promise<void> {
+    pooled.unsentBytes = body.length
+    pooled.connection.send([exchange.head])
+    for await (const piece of body.pieces()) {
+      if (pooled.exchange !== exchange) return
+      pooled.unsentBytes -= piece.length
+      await new Promise<void>(resolve => pooled.connection.send([piece], resolve))
+    }
   }
 
   #eventsOf(pooled: PooledConnection): ConnectionEvents {
@@ -217,7 +239,7 @@ export class HttpClient {
     exchange.timer.cancel()
     exchange.outcome.resolve(response)
     // A server may respond before it has read the request, whose rest would then look like the next one.
-    const isClean = exchange.parser.isReusable && pooled.connection.pendingBytes === 0
+    const isClean = exchange.parser.isReusable && pooled.connection.pendingBytes === 0 && !pooled.unsentBytes
     if (isClean && now - pooled.openedMs < AGE_MS_MAX) {
       pooled.exchange = undefined
       pooled.idleSinceMs = now

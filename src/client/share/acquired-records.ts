@@ -14,8 +14,9 @@ import {
   currentRecord,
   type OpenBatch,
   openRecords,
+  payloadBytesOf,
 } from '../../protocol/record.ts'
-import { baseOffsetOf, batchPositions, crcOf, isControl, lastOffsetOf } from '../../protocol/record-batch.ts'
+import { baseOffsetOf, batchBytesOf, batchPositions, crcOf, isControl, lastOffsetOf } from '../../protocol/record-batch.ts'
 import { findDamage } from '../../protocol/record-batch-check.ts'
 import type { DecodeLimits } from '../fetched-records.ts'
 import { isHugeBatch, nextRecord } from '../fetched-records.ts'
@@ -26,9 +27,38 @@ export interface AcquiredRange {
   readonly deliveryCount: number
 }
 
+/** The records of one batch that were too large to keep. They stay compressed until the caller has room. */
+export interface DeferredRecords {
+  /** The memory that `load` needs. */
+  readonly bytes: number
+  load(): Promise<BatchRecord[]>
+}
+
+/** The size of the decoded records that a response may still keep. */
+export interface DecodeAllowance {
+  bytes: number
+}
+
+export interface AcquiredRecord {
+  /** It has no key, value or headers if it is `deferred`. */
+  readonly record: BatchRecord
+  readonly deliveryCount: number
+  deferred?: DeferredRecords | undefined
+}
+
+/** The largest batch that a reader with an allowance remembers. */
+const REMEMBERED_BYTES_MAX = 1 << 20
+/** About what the objects of a decoded header take. */
+const HEADER_BYTES = 256
+
+/** Estimates the memory of a decoded record. */
+export function decodedBytesOf(record: BatchRecord): number {
+  return payloadBytesOf(record) + record.headers.length * HEADER_BYTES
+}
+
 /** A record, or a range of offsets without one: a gap, unless it has a reason to be `unreadable`. */
 export type Acquired =
-  | { readonly record: BatchRecord; readonly deliveryCount: number }
+  | AcquiredRecord
   | { readonly first: number; readonly last: number; readonly unreadable?: string }
 
 /** A batch, and how far it was read. */
@@ -51,7 +81,12 @@ export class AcquiredReader {
     this.#limits = limits
   }
 
-  async read(bytes: Buffer, ranges: readonly AcquiredRange[]): Promise<Acquired[]> {
+  /** Frees the batch that was read last. */
+  forget(): void {
+    this.#place = undefined
+  }
+
+  async read(bytes: Buffer, ranges: readonly AcquiredRange[], allowance?: DecodeAllowance): Promise<Acquired[]> {
     const found: Acquired[] = []
     const positions = [...batchPositions(bytes)]
     let index = 0
@@ -64,16 +99,16 @@ export class AcquiredReader {
           break
         }
         const last = Math.min(lastOffset, lastOffsetOf(bytes, at))
-        await this.#readPart(bytes, at, { firstOffset: first, lastOffset: last, deliveryCount }, found)
+        await this.#readPart(bytes, at, { firstOffset: first, lastOffset: last, deliveryCount }, found, allowance)
         first = last + 1
       }
     }
-    if (this.#place?.isHuge) this.#place = undefined
+    if (this.#place?.isHuge || (allowance && (this.#place?.batch.cursor.end ?? 0) > REMEMBERED_BYTES_MAX)) this.forget()
     return found
   }
 
   /** Reports a range that ends in the batch at `at`, or before it. */
-  async #readPart(bytes: Buffer, at: number, range: AcquiredRange, found: Acquired[]): Promise<void> {
+  async #readPart(bytes: Buffer, at: number, range: AcquiredRange, found: Acquired[], allowance: DecodeAllowance | undefined): Promise<void> {
     let next = range.firstOffset
     let records: BatchRecord[]
     try {
@@ -83,20 +118,42 @@ export class AcquiredReader {
       found.push({ first: next, last: range.lastOffset, unreadable: (error as Error).message })
       return
     }
+    let deferred: DeferredRecords | undefined
+    if (allowance) {
+      const size = records.reduce((sum, record) => sum + decodedBytesOf(record), 0)
+      if (size <= allowance.bytes) allowance.bytes -= size
+      else deferred = this.#defer(bytes.subarray(at, at + batchBytesOf(bytes, at)), range, size)
+      records = records.map(deferred ? withoutPayload : copyOfRecord)
+    }
     for (const record of records) {
       if (record.offset > next) found.push({ first: next, last: record.offset - 1 })
-      found.push({ record, deliveryCount: range.deliveryCount })
+      found.push({ record, deliveryCount: range.deliveryCount, deferred })
       next = record.offset + 1
     }
     if (next <= range.lastOffset) found.push({ first: next, last: range.lastOffset })
   }
 
-  async #recordsIn(
-    bytes: Buffer,
-    at: number,
-    { firstOffset, lastOffset }: AcquiredRange,
-  ): Promise<BatchRecord[]> {
-    const place = await this.#placeBefore(bytes, at, firstOffset)
+  #defer(batch: Buffer, range: AcquiredRange, decodedBytes: number): DeferredRecords {
+    const load = () => new AcquiredReader(this.#limits).#recordsIn(batch, 0, range)
+    return { bytes: batch.length + decodedBytes, load: async () => (await load()).map(copyOfRecord) }
+  }
+
+  /** A batch that must be opened counts towards the inflater's bound while it is walked. */
+  async #recordsIn(bytes: Buffer, at: number, range: AcquiredRange): Promise<BatchRecord[]> {
+    const [known, crc] = [this.#place, crcOf(bytes, at)]
+    if (known?.crc === crc && known.batch.baseOffset === baseOffsetOf(bytes, at) && known.offset < range.firstOffset)
+      return this.#walk(known, range)
+    this.forget()
+    const damage = findDamage(bytes, at, bytes.length)
+    if (damage) throw new KafkaError('CORRUPT_MESSAGE', damage)
+    const walk = (batch: OpenBatch) => {
+      const left = isControl(bytes, at) ? 0 : batch.count
+      return this.#walk({ batch, crc, isHuge: isHugeBatch(batch, bytes), left, offset: -1 }, range)
+    }
+    return this.#limits.inflater?.open(bytes, at, walk) ?? walk(openRecords(bytes, at))
+  }
+
+  async #walk(place: Place, { firstOffset, lastOffset }: AcquiredRange): Promise<BatchRecord[]> {
     const { batch } = place
     const records: BatchRecord[] = []
     while (place.left > 0 && place.offset < lastOffset) {
@@ -108,17 +165,11 @@ export class AcquiredReader {
         records.push(currentRecord(batch, this.#limits.headersMax))
     }
     this.#place = place.left > 0 ? place : undefined
-    return place.isHuge ? records.map(copyOfRecord) : records
+    // Inside a broker, the caller makes the copies that it needs.
+    return place.isHuge && !this.#limits.inflater ? records.map(copyOfRecord) : records
   }
+}
 
-  async #placeBefore(bytes: Buffer, at: number, offset: number): Promise<Place> {
-    const [known, crc] = [this.#place, crcOf(bytes, at)]
-    if (known?.crc === crc && known.batch.baseOffset === baseOffsetOf(bytes, at) && known.offset < offset)
-      return known
-    const damage = findDamage(bytes, at, bytes.length)
-    if (damage) throw new KafkaError('CORRUPT_MESSAGE', damage)
-    const batch = (await this.#limits.inflater?.open(bytes, at, opened => opened)) ?? openRecords(bytes, at)
-    const isHuge = isHugeBatch(batch, bytes)
-    return { batch, crc, isHuge, left: isControl(bytes, at) ? 0 : batch.count, offset: -1 }
-  }
+function withoutPayload({ offset, timestamp }: BatchRecord): BatchRecord {
+  return { offset, timestamp, key: null, value: null, headers: [] }
 }

@@ -9,9 +9,8 @@
  *   acknowledgement would then count for the new delivery.
  */
 import { KafkaError } from '../../protocol/errors.ts'
-import type { BatchRecord } from '../../protocol/record.ts'
 import type { DecodeLimits } from '../fetched-records.ts'
-import { type Acquired, type AcquiredRange, AcquiredReader } from './acquired-records.ts'
+import { type Acquired, type AcquiredRecord, AcquiredReader } from './acquired-records.ts'
 
 /** The types of acknowledgements, with their numbers in the protocol. */
 const AcknowledgeType = { gap: 0, accept: 1, release: 2, reject: 3, renew: 4 } as const
@@ -26,9 +25,8 @@ export interface SharePartition {
 }
 
 /** A record that is locked for this member. */
-export interface Delivery {
+export interface Delivery extends AcquiredRecord {
   readonly source: SharePartition
-  readonly record: BatchRecord
   /** The number of this delivery. The first has 1. */
   readonly deliveryCount: number
   /** The earliest time at which the broker may end the lock, on the monotonic clock. */
@@ -65,10 +63,11 @@ interface Acknowledgement {
 }
 
 export class HeldRecords {
+  /** Decodes the records of a response for `acquire`. */
+  readonly reader: AcquiredReader
   readonly source: SharePartition
   readonly #events: DeliveryEvents
   readonly #wake: () => void
-  readonly #reader: AcquiredReader
   readonly #locks = new Map<number, Lock>()
   #unsent: Acknowledgement[] = []
   #sent: Acknowledgement[] = []
@@ -78,7 +77,7 @@ export class HeldRecords {
 
   /** `wake` is called when there is an acknowledgement to send. */
   constructor(source: SharePartition, events: DeliveryEvents, wake: () => void, limits?: DecodeLimits) {
-    this.#reader = new AcquiredReader(limits)
+    this.reader = new AcquiredReader(limits)
     this.source = source
     this.#events = events
     this.#wake = wake
@@ -103,11 +102,6 @@ export class HeldRecords {
     return false
   }
 
-  /** Decodes the records of a response for `acquire`. */
-  decode(bytes: Buffer, ranges: readonly AcquiredRange[]): Promise<Acquired[]> {
-    return this.#reader.read(bytes, ranges)
-  }
-
   /**
    * Adds the records of a response to `deliveries`. Releases those that cannot be read, and returns the error
    * about them.
@@ -116,7 +110,7 @@ export class HeldRecords {
     let failure: KafkaError | undefined
     for (const found of decoded) {
       if ('record' in found) {
-        deliveries.push(this.#lock(found.record, found.deliveryCount, untilMs))
+        deliveries.push(this.#lock(found, untilMs))
         continue
       }
       const { first, last, unreadable } = found
@@ -192,13 +186,14 @@ export class HeldRecords {
     for (const lock of this.#locks.values()) this.#lose(lock, reason)
   }
 
-  #lock(record: BatchRecord, deliveryCount: number, untilMs: number): Lock {
+  #lock({ record, deliveryCount, deferred }: AcquiredRecord, untilMs: number): Lock {
     const earlier = this.#locks.get(record.offset)
     if (earlier) this.#lose(earlier, expired())
     const lock: Lock = {
       source: this.source,
       record,
       deliveryCount,
+      deferred,
       untilMs,
       outcome: undefined,
       isRenewing: false,

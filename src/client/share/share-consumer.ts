@@ -52,6 +52,7 @@ export class ShareConsumer {
   #assignment: Assignment = []
   #demand = 0
   #isFetching = true
+  #isPaused = false
   #isAwake = false
   #routing: 'done' | 'running' | 'outdated' = 'done'
   #routeTimer: Timer | undefined
@@ -100,6 +101,12 @@ export class ShareConsumer {
   request(count: number): void {
     this.#demand += count
     this.#wake()
+  }
+
+  /** While it is paused, the consumer keeps its demand but begins no fetch. */
+  setPaused(isPaused: boolean): void {
+    if (this.#isPaused && !isPaused) this.#wake()
+    this.#isPaused = isPaused
   }
 
   /**
@@ -155,7 +162,7 @@ export class ShareConsumer {
     this.#clock.soon(() => {
       this.#isAwake = false
       for (const [leader, session] of this.#sessions) if (session.isEnded) this.#sessions.delete(leader)
-      if (this.#isFetching && this.#demand > 0) this.#divideDemand()
+      if (this.#isFetching && !this.#isPaused && this.#demand > 0) this.#divideDemand()
       for (const session of this.#sessions.values()) if (session.isReady) session.maintain()
       this.#waiters = this.#waiters.filter(({ isMet, resolve }) => !isMet() || void resolve())
     })

@@ -20,12 +20,14 @@ import type { BrokerNode } from '../cluster-view.ts'
 import { errorOf, requireSuccess, topicErrorOf } from '../error-response.ts'
 import type { DecodeLimits } from '../fetched-records.ts'
 import type { KafkaClient } from '../kafka-client.ts'
-import type { Acquired } from './acquired-records.ts'
+import type { Acquired, AcquiredReader } from './acquired-records.ts'
 import { type Delivery, type DeliveryEvents, HeldRecords, type SharePartition } from './held-records.ts'
 
 /** Bounds for the memory of one response. */
 export interface FetchLimits {
   readonly fetchBytes?: number
+  /** The size of the records that are kept decoded. Further ones are deferred. */
+  readonly decodedBytes?: number
   /** The number of a record's headers that are decoded, counted from its last one. */
   readonly headersMax?: number
 }
@@ -78,6 +80,7 @@ export class ShareSession {
   readonly #slots = new Map<string, Slot>()
   #connection: BrokerConnection | undefined
   #state: 'busy' | 'ready' | 'ended' = 'busy'
+  #lastReader: AcquiredReader | undefined
   #epoch = 0
   #lockMs = 0
   #acquiredMs = 0
@@ -222,14 +225,7 @@ export class ShareSession {
       timeoutMs: this.#timeoutMs + maxWaitMs,
     })
     // Decoding may take several turns. It comes first, so that the session's state changes in a single one.
-    const decoded = new Map<FetchedPartition, Acquired[]>()
-    for (const { topicId, partitions } of answer.responses) {
-      for (const part of partitions) {
-        const held =
-          part.acquiredRecords.length > 0 && this.#slots.get(keyOf(topicId, part.partitionIndex))?.held
-        if (held) decoded.set(part, await held.decode(part.records ?? Buffer.alloc(0), part.acquiredRecords))
-      }
-    }
+    const decoded = await this.#decode(answer)
     if (!this.#advance(answer)) return
     for (const slot of named) slot.isListed = true
     for (const slot of forgotten) slot.isListed = false
@@ -243,6 +239,23 @@ export class ShareSession {
     if (deliveries.length === 0) return
     this.#acquiredMs = this.#clock.mono()
     this.#watchLocks()
+  }
+
+  async #decode({ responses }: DecodedResponseOf<typeof ShareFetch>): Promise<Map<FetchedPartition, Acquired[]>> {
+    const { decodedBytes } = this.#options
+    const allowance = decodedBytes === undefined ? undefined : { bytes: decodedBytes }
+    const decoded = new Map<FetchedPartition, Acquired[]>()
+    for (const { topicId, partitions } of responses) {
+      for (const part of partitions) {
+        const reader = part.acquiredRecords.length > 0 && this.#slots.get(keyOf(topicId, part.partitionIndex))?.held.reader
+        if (!reader) continue
+        // Otherwise the remembered batches would grow with the number of partitions.
+        if (allowance && reader !== this.#lastReader) this.#lastReader?.forget()
+        this.#lastReader = reader
+        decoded.set(part, await reader.read(part.records ?? Buffer.alloc(0), part.acquiredRecords, allowance))
+      }
+    }
+    return decoded
   }
 
   #receive(

@@ -5,6 +5,7 @@
  * Invariant: the bus has no rights of its own. It reads and writes topics as the user who has logged in, or
  * who has created a subscription or a mirror.
  */
+import { registerDeliveryMetrics } from './core/delivery-memory.ts'
 import type { Service } from '../service.ts'
 import { Api } from './api.ts'
 import { Bus, type Host } from './core/context.ts'
@@ -31,6 +32,7 @@ export function open(host: Host): Service {
   bus.part(Mirrors)
   bus.part(Streams)
   registerPushMetrics(bus)
+  registerDeliveryMetrics(bus)
   const api = new Api(bus, withDocument(ROUTES))
   const proxy = openProxy(bus)
   return {

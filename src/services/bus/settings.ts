@@ -12,9 +12,13 @@ export const settings = {
     min: 1,
     doc: 'Maximum size of the records that the event bus has taken and that are not committed yet. One user gets at most half of what the others leave. Further requests get status 503.',
   }),
+  'loggerhead.events.delivery.memory.bytes': int(256 << 20, {
+    min: 1 << 20,
+    doc: 'Memory for the records that subscriptions, streams, queues and consumer instances have read and not delivered yet. When it is full, readers of large records wait.',
+  }),
   'loggerhead.events.consumers.max': int(500, {
     min: 0,
-    doc: 'Maximum number of consumer instances of the REST Proxy on one broker. Each may hold a few megabytes of records.',
+    doc: 'Maximum number of consumer instances of the REST Proxy on one broker.',
   }),
   'loggerhead.events.idempotency.keys.max': int(500_000, {
     min: 1,

@@ -19,7 +19,7 @@ export const HEADERS_MAX = 1_000
 /** Larger data is sent in base64, because escapes can make a text six times as large. */
 const TEXT_BYTES_MAX = 8 << 20
 /** The input for one piece of JSON. It is a multiple of three, so that pieces of base64 can be joined. */
-const PIECE_BYTES = 96 << 10
+export const PIECE_BYTES = 96 << 10
 
 export interface CloudEvent {
   /** Always has `specversion`, `id`, `source` and `type`. Numbers and booleans are in their text form. */
@@ -121,10 +121,10 @@ export function structuredOf(event: CloudEvent): string {
 }
 
 /** Returns whether an event should be rendered with `structuredPiecesOf`, and pauses in between. */
-export function isLargeEvent({ attributes, data }: CloudEvent, bytesMax = PIECE_BYTES): boolean {
+export function isLargeEvent({ attributes, data }: CloudEvent): boolean {
   let bytes = data?.length ?? 0
   for (const value of attributes.values()) bytes += value.length
-  return bytes > bytesMax
+  return bytes > PIECE_BYTES
 }
 
 /** Yields the text of `structuredOf` in pieces of bounded size. Each is well-formed Unicode. */
@@ -154,6 +154,10 @@ export function* structuredPiecesOf({ attributes, data }: CloudEvent): Generator
     start = end
   }
   yield `${json}${convert(data.toString(encoding, start))}${closing}}`
+}
+
+export function* slicesOf(bytes: Buffer): Generator<Buffer, void> {
+  for (let at = 0; at < bytes.length; at += PIECE_BYTES) yield bytes.subarray(at, at + PIECE_BYTES)
 }
 
 const isContinuationByte = (byte: number) => (byte & 0xc0) === 0x80

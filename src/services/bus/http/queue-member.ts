@@ -8,9 +8,12 @@
  * Invariants:
  * - It locks only as many records as its receivers ask for. A receiver leaves when the fetches for it have
  *   ended, because the group counts each lock as a delivery.
- * - It renews a lock only for `extend`. So the events of a dead worker come again.
+ * - It renews a lock only for `extend`, and while its receiver waits for memory. So the events of a dead worker come again.
+ * - It fetches no more while many of its records are not covered by the bus's delivery memory.
  * - A receipt is random, and ends with its lock.
  */
+import type { MemoryLease } from '../core/delivery-memory.ts'
+import { decodedBytesOf } from '../../../client/share/acquired-records.ts'
 import { type Timer, waitAtMost } from '../../../base/clock.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import type { Delivery, Outcome } from '../../../client/share/held-records.ts'
@@ -23,12 +26,14 @@ import { HEADERS_MAX } from '../events/cloud-event.ts'
  * The wait of a fetch. Nothing can cancel one, so it may lock records this long after a receiver has gone.
  */
 const FETCH_WAIT_MS = 100
-/** All records of a response are decompressed at once, and may then be 1,000 times as large. */
 const FETCH_BYTES = 128 << 10
+/** The size of the decoded records that one fetch keeps, and of the uncovered ones at which fetching pauses. */
+const UNCOVERED_BYTES_MAX = 512 << 10
 /** The longest time for which a receiver waits for its last fetches, in case a leader hangs. */
 const DRAIN_MS = 1_000
 /** The time for which a spare record waits for the next receiver. */
 const SPARE_MS = 1_000
+const RENEW_MS = 500
 
 export type Action = Outcome | 'renew'
 /** `stale`: the lock had ended, and nothing has changed. `unknown`: the response of the leader was lost. */
@@ -45,6 +50,7 @@ interface Receiver {
 export interface Lock {
   readonly delivery: Delivery
   readonly token: string
+  uncoveredBytes: number
   /** The requests that wait for the leader. */
   waiters: { readonly action: Action; resolve(verdict: Verdict): void }[]
 }
@@ -63,6 +69,7 @@ export class QueueMember {
   readonly #receipts = new Map<string, Lock>()
   readonly #spares = new Map<Lock, Timer>()
   #calls = 0
+  #uncoveredBytes = 0
 
   /** The member owns the client. */
   constructor(client: KafkaClient, user: string, start: ShareStart) {
@@ -76,6 +83,7 @@ export class QueueMember {
       renewsLocks: false,
       waitMs: FETCH_WAIT_MS,
       fetchBytes: FETCH_BYTES,
+      decodedBytes: UNCOVERED_BYTES_MAX,
       headersMax: HEADERS_MAX,
       deliver: delivery => this.#lock(delivery),
       renewed: delivery => this.#renewed(delivery),
@@ -95,12 +103,22 @@ export class QueueMember {
     return this.#calls === 0 && this.#locks.size === 0
   }
 
-  /** Returns up to `max` locked records, as soon as there is one. Returns none if the caller has gone. */
-  async receive(max: number, waitMs: number, signal: AbortSignal): Promise<Lock[]> {
+  /**
+   * Returns up to `max` locked records, as soon as there is one and the lease has the memory to deliver them.
+   * Returns none if the caller has gone.
+   */
+  async receive(max: number, waitMs: number, lease: MemoryLease, signal: AbortSignal): Promise<Lock[]> {
     this.#calls++
     try {
       await this.#started
-      return signal.aborted ? [] : await this.#collect(max, waitMs, signal)
+      const collected = signal.aborted ? [] : await this.#collect(max, waitMs, signal)
+      await this.#waitForMemory(collected, lease, signal)
+      const locks = collected.filter(({ delivery }) => this.#locks.has(delivery))
+      for (const lock of locks) {
+        if (signal.aborted) this.#offer(lock)
+        else this.#setUncovered(lock, 0)
+      }
+      return signal.aborted ? [] : locks
     } finally {
       this.#calls--
       this.usedMs = this.#client.clock.mono()
@@ -143,18 +161,36 @@ export class QueueMember {
 
     const locks = receiver.locks.filter(({ delivery }) => this.#locks.has(delivery))
     if (error && locks.length === 0) throw error
-    if (!signal.aborted) return locks
-    for (const lock of locks) this.#offer(lock)
-    return []
+    return locks
+  }
+
+  /** Keeps the locks meanwhile, because an expiry would count as a failed delivery. */
+  async #waitForMemory(locks: readonly Lock[], lease: MemoryLease, signal: AbortSignal): Promise<void> {
+    const deliveries = locks.map(({ delivery }) => delivery)
+    // Deferred batches are loaded one at a time.
+    const loadedBytes = Math.max(0, ...deliveries.map(({ deferred }) => deferred?.bytes ?? 0))
+    const bytes = deliveries.reduce((sum, { record }) => sum + decodedBytesOf(record), loadedBytes)
+    if (lease.tryResize(bytes)) return
+    const acquiring = lease.acquire(bytes, signal)
+    while ((await waitAtMost(this.#client.clock, RENEW_MS, acquiring, 'queue-memory')) === undefined)
+      for (const delivery of deliveries) delivery.renew()
   }
 
   #lock(delivery: Delivery): void {
-    const lock: Lock = { delivery, token: this.#client.random.bytes(16).toString('base64url'), waiters: [] }
+    const token = this.#client.random.bytes(16).toString('base64url')
+    const lock: Lock = { delivery, token, uncoveredBytes: 0, waiters: [] }
+    this.#setUncovered(lock, delivery.deferred?.bytes ?? decodedBytesOf(delivery.record))
     this.#locks.set(delivery, lock)
     this.#receipts.set(lock.token, lock)
     // The demand follows the open receivers, and this record may go to none of them.
     this.#consumer.request(1)
     this.#offer(lock)
+  }
+
+  #setUncovered(lock: Lock, bytes: number): void {
+    this.#uncoveredBytes += bytes - lock.uncoveredBytes
+    lock.uncoveredBytes = bytes
+    this.#consumer.setPaused(this.#uncoveredBytes >= UNCOVERED_BYTES_MAX)
   }
 
   /** Gives a record to the receiver that has waited longest, or keeps it as a spare. */
@@ -190,6 +226,7 @@ export class QueueMember {
     const lock = this.#locks.get(delivery)
     if (!lock) return // its session has ended before the consumer could deliver it
     this.#locks.delete(delivery)
+    this.#setUncovered(lock, 0)
     this.#receipts.delete(lock.token)
     this.#dropSpare(lock)
     this.usedMs = this.#client.clock.mono()

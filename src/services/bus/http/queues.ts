@@ -11,7 +11,7 @@
 
 import * as v from 'valibot'
 import type { Timer } from '../../../base/clock.ts'
-import type { HttpResponse } from '../../../base/http/http.ts'
+import type { HttpResponse, WritePart } from '../../../base/http/http.ts'
 import { hasRoomAmong } from '../../../base/owner-quota.ts'
 import { Operation } from '../../../security/acl.ts'
 import { ownerOf, type Principal } from '../../../security/authorizer.ts'
@@ -20,11 +20,13 @@ import { between } from '../../api/input.ts'
 import { limitText } from '../../api/limit-text.ts'
 import { onGroup, onTopic } from '../../api/rights.ts'
 import { json } from '../../router.ts'
-import type { Bus } from '../core/context.ts'
-import { EventRenderer, RENDERED_AT_ONCE_BYTES } from '../core/event-renderer.ts'
+import type { Bus, Host } from '../core/context.ts'
+import { DeliveryMemory, type MemoryLease } from '../core/delivery-memory.ts'
+import type { BatchRecord } from '../../../protocol/record.ts'
+import { type DeferredRecords, decodedBytesOf } from '../../../client/share/acquired-records.ts'
 import { callBroker, remote } from '../core/remote.ts'
 import { type Call, route } from '../core/route.ts'
-import { eventOf, isLargeEvent, structuredOf } from '../events/cloud-event.ts'
+import { eventOf, PIECE_BYTES, structuredPiecesOf } from '../events/cloud-event.ts'
 import { type Action, type Lock, QueueMember, type Verdict } from './queue-member.ts'
 
 const MEMBERS_MAX = 'loggerhead.events.queue.members.max'
@@ -82,14 +84,14 @@ export class Queues {
     bus.host.metrics.gauge('loggerhead_events_queue_members', help, () => this.#members.size)
   }
 
-  async receive(group: string, demand: Demand, { principal, request }: Call): Promise<[string, Lock[]]> {
+  async receive(group: string, demand: Demand, lease: MemoryLease, { principal, request }: Call): Promise<[string, Lock[]]> {
     const topics = [...new Set(demand.topics)].sort()
     const key = JSON.stringify([principal.user, group, topics])
     const member = this.#members.get(key) ?? (await this.#join(key, principal, group, { ...demand, topics }))
     try {
       return [
         member.id,
-        await member.receive(demand.max, Math.max(demand.waitMs, WAIT_MS_MIN), request.signal),
+        await member.receive(demand.max, Math.max(demand.waitMs, WAIT_MS_MIN), lease, request.signal),
       ]
     } catch (error) {
       // The next request begins with a new member, and so learns at once whether the trouble lasts.
@@ -179,28 +181,57 @@ export const settleReceipts = remote('settleReceipts', async (settlement: Settle
 }))
 
 async function receive({ group }: { group: string }, call: Call, demand: Demand): Promise<HttpResponse> {
-  const { bus, host } = call
-  const [memberId, locks] = await bus.part(Queues).receive(group, demand, call)
-  const parts: Buffer[] = []
-  for (const { delivery, token } of locks) {
-    const { source, record, deliveryCount, untilMs } = delivery
-    const receipt = `${host.membership.nodeId}.${memberId}.${token}`
-    const { topic, partition } = source
-    const event = eventOf(source, record)
-    const pieces = isLargeEvent(event, RENDERED_AT_ONCE_BYTES)
-      ? await bus.part(EventRenderer).render(event)
-      : undefined
-    const lockMs = Math.max(0, Math.floor(untilMs - host.clock.mono()))
-    const head = JSON.stringify({ receipt, topic, partition, offset: record.offset, deliveryCount, lockMs })
-    const opening = `${parts.length > 0 ? ',' : ''}${head.slice(0, -1)},"event":`
-    if (pieces) parts.push(Buffer.from(opening), ...pieces, Buffer.from('}'))
-    else parts.push(Buffer.from(`${opening}${structuredOf(event)}}`))
-    // Otherwise each lock would keep the whole response of its fetch in memory.
-    Object.assign(record, { key: null, value: null, headers: [] })
-    await host.turnBudget.pause()
+  const { bus, host, principal, request } = call
+  const lease = bus.part(DeliveryMemory).lease(principal.user)
+  const [memberId, locks] = await bus.part(Queues).receive(group, demand, lease, call)
+  const send = async (write: WritePart) => {
+    try {
+      for await (const piece of responsePiecesOf(memberId, locks, host)) {
+        await write(piece)
+        if (request.signal.aborted) return
+      }
+    } finally {
+      // A lock outlasts the response, and the lease.
+      for (const { delivery } of locks) {
+        Object.assign(delivery.record, { key: null, value: null, headers: [] })
+        delivery.deferred = undefined
+      }
+      lease.resize(0)
+    }
   }
-  const body = Buffer.concat([Buffer.from('{"deliveries":['), ...parts, Buffer.from(']}\n')])
-  return { status: 200, headers: { 'content-type': 'application/json; charset=utf-8' }, body }
+  const head = { status: 200, headers: { 'content-type': 'application/json; charset=utf-8' } }
+  const bytes = locks.reduce((sum, { delivery }) => sum + (delivery.deferred?.bytes ?? decodedBytesOf(delivery.record)), 0)
+  if (bytes > PIECE_BYTES) return { ...head, body: send }
+  let body = ''
+  await send(async piece => {
+    body += piece
+  })
+  return { ...head, body }
+}
+
+async function* responsePiecesOf(memberId: string, locks: readonly Lock[], host: Host): AsyncGenerator<string> {
+  let text = '{"deliveries":['
+  let loaded: { readonly from: DeferredRecords; readonly records: BatchRecord[] } | undefined
+  for (const [index, { delivery, token }] of locks.entries()) {
+    const { source, deferred, deliveryCount, untilMs } = delivery
+    const { topic, partition } = source
+    const { offset } = delivery.record
+    if (deferred && deferred !== loaded?.from) loaded = { from: deferred, records: await deferred.load() }
+    const record = deferred ? loaded!.records.find(found => found.offset === offset)! : delivery.record
+    await host.turnBudget.pause()
+    const receipt = `${host.membership.nodeId}.${memberId}.${token}`
+    const lockMs = Math.max(0, Math.floor(untilMs - host.clock.mono()))
+    const fields = JSON.stringify({ receipt, topic, partition, offset, deliveryCount, lockMs })
+    text += `${index > 0 ? ',' : ''}${fields.slice(0, -1)},"event":`
+    for (const piece of structuredPiecesOf(eventOf(source, record))) {
+      text += piece
+      if (text.length < PIECE_BYTES) continue
+      yield text
+      text = ''
+    }
+    text += '}'
+  }
+  yield `${text}]}\n`
 }
 
 async function settle(group: string, action: Action, all: string[], call: Call): Promise<HttpResponse> {

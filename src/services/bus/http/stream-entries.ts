@@ -6,6 +6,7 @@
  *
  * Invariant: an id says that the client has got all events before that position, and none after it.
  */
+import type { ReaderMemory } from '../core/delivery-memory.ts'
 import type { TurnBudget } from '../../../base/clock.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { Reader } from '../../../client/reader.ts'
@@ -61,7 +62,7 @@ export class RunReader {
   hasLostTrack = false
   isStopped = false
 
-  constructor(client: KafkaClient, topic: string, from: Position, until?: Position) {
+  constructor(client: KafkaClient, memory: ReaderMemory, topic: string, from: Position, until?: Position) {
     this.#client = client
     this.#topic = topic
     this.#from = from
@@ -71,7 +72,7 @@ export class RunReader {
       offset: from.offsets[partition]!,
       endOffset: until?.offsets[partition] ?? Infinity,
     }))
-    this.#reader = new Reader(client, positions, FETCH)
+    this.#reader = new Reader(client, positions, { ...FETCH, mayRetain: memory.mayRetain })
   }
 
   /** A large event gets its JSON only if that is no longer than `keptLength`. */
@@ -84,6 +85,7 @@ export class RunReader {
         this.#client.view.topicIdOf(topic) !== topicId || logStartOffset > offsets[partition]!
       if (this.hasLostTrack) return
       let index = 0
+      await budget.pause()
       do {
         const entries: Entry[] = []
         let bytes = 0

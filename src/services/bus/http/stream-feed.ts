@@ -9,11 +9,12 @@
  * - It ends on any error, when the topic changes, and at an event that is too large for its window. Its
  *   streams then look at the topic again, and catch up within the server's memory.
  */
+import { ReaderMemory } from '../core/delivery-memory.ts'
 import { nextTurn, pause, type Timer } from '../../../base/clock.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import type { Principal } from '../../../security/authorizer.ts'
 import { failureOf } from '../../api/failure.ts'
-import type { Host } from '../core/context.ts'
+import type { Bus } from '../core/context.ts'
 import type { Position } from '../events/position.ts'
 import { RUN_BYTES, type Run, RunReader } from './stream-entries.ts'
 
@@ -24,7 +25,7 @@ export interface Chunk extends Run {
 }
 
 export interface FeedOptions {
-  readonly host: Host
+  readonly bus: Bus
   readonly principal: Principal
   readonly topic: string
   readonly from: Position
@@ -41,10 +42,10 @@ export class Feed {
   /** The position after the newest chunk, and the number of the next one. */
   head: Position
   next = 0
-  hasEnded = false
   /** Why its user may not read. That may depend on the address of the client that has begun the feed. */
   refusal: { error: unknown; host: string } | undefined
   readonly #options: FeedOptions
+  readonly #ending = new AbortController()
   readonly #window = new Map<number, Chunk>()
   #windowBytes = 0
   readonly #pending: Run[] = []
@@ -59,10 +60,14 @@ export class Feed {
     this.head = options.from
     void this.#read()
       .catch(error => {
-        if (failureOf(error, options.host).status === 403)
+        if (failureOf(error, options.bus.host).status === 403)
           this.refusal = { error, host: options.principal.host }
       })
       .then(() => this.end())
+  }
+
+  get hasEnded(): boolean {
+    return this.#ending.signal.aborted
   }
 
   /** Returns undefined if the chunk is still to come, or has left the window. */
@@ -73,7 +78,7 @@ export class Feed {
   end(): void {
     void this.#client?.close()
     if (this.hasEnded) return
-    this.hasEnded = true
+    this.#ending.abort()
     this.#timer?.cancel()
     this.#reader?.stop()
     this.#options.onEnd()
@@ -81,13 +86,20 @@ export class Feed {
   }
 
   async #read(): Promise<void> {
-    const { host, principal, topic, from } = this.#options
-    this.#client = await host.client(principal)
+    const { bus, principal } = this.#options
+    const client = await bus.host.client(principal)
+    this.#client = client
     if (this.hasEnded) return
-    this.#reader = new RunReader(this.#client, topic, from)
     this.#watch()
+    const memory = new ReaderMemory(bus, principal.user)
+    await memory.run(this.#ending.signal, () => this.#readWithin(memory, client))
+  }
+
+  async #readWithin(memory: ReaderMemory, client: KafkaClient): Promise<void> {
+    const { bus, topic } = this.#options
+    this.#reader = new RunReader(client, memory, topic, this.#pending.at(-1)?.after ?? this.head)
     const keptLength = () => Math.max(2 * RUN_BYTES, this.#options.windowBytes() / 2)
-    for await (const run of this.#reader.runs(host.turnBudget, keptLength)) {
+    for await (const run of this.#reader.runs(bus.host.turnBudget, keptLength)) {
       // The window always keeps its newest chunk, and a batch of a few kilobytes can hold a huge event.
       if (run.bytes > 2 * RUN_BYTES && sizeOf(run) > this.#options.windowBytes()) return
       this.#pending.push(run)
@@ -98,19 +110,19 @@ export class Feed {
   }
 
   #watch(): void {
-    const { host, topic, from } = this.#options
+    const { bus, topic, from } = this.#options
     const check = () => {
-      const found = host.findTopic(topic)
+      const found = bus.host.findTopic(topic)
       if (found?.topicId !== from.topicId || found.partitions.length !== from.offsets.length) this.end()
       if (this.hasEnded) return
       this.#trim()
       this.#watch()
     }
-    this.#timer = host.clock.after(CHECK_MS, check, 'feed-check')
+    this.#timer = bus.host.clock.after(CHECK_MS, check, 'feed-check')
   }
 
   async #publish(): Promise<void> {
-    const { clock, turnBudget } = this.#options.host
+    const { clock, turnBudget } = this.#options.bus.host
     // The partitions of one response go into one chunk.
     await nextTurn(clock)
     while (this.#pending.length > 0 && !this.hasEnded) {
@@ -156,13 +168,13 @@ export class Feed {
   }
 
   async #charge(bytes: number): Promise<void> {
-    const { host, principal } = this.#options
+    const { bus, principal } = this.#options
     for (
-      let ms = host.chargeFetch(principal, bytes);
+      let ms = bus.host.chargeFetch(principal, bytes);
       ms > 0 && !this.hasEnded;
-      ms = host.chargeFetch(principal, 0)
+      ms = bus.host.chargeFetch(principal, 0)
     )
-      await pause(host.clock, Math.min(ms, CHECK_MS), 'feed-quota')
+      await pause(bus.host.clock, Math.min(ms, CHECK_MS), 'feed-quota')
   }
 }
 

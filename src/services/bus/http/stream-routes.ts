@@ -51,9 +51,7 @@ export const streamRoutes = {
       const { bus, host, request } = call
       const start = startOf(request.header('last-event-id'), from)
       const stream = new Stream(call, { topic, conditions, authenticate: () => authenticate(request, host) })
-      const streams = bus.part(Streams)
-      const leave = () => streams.counts.open--
-      streams.admit()
+      const leave = bus.part(Streams).admit(call.principal)
       try {
         const opening = await stream.locate(start)
         const fault = await stream.filter.findFault()

@@ -9,6 +9,7 @@
  * - All that a stream must remember is its position. It has one write under way, and no queue.
  * - The client has the position too. So on an error, the stream only says why, and ends.
  */
+import { ReaderMemory } from '../core/delivery-memory.ts'
 import { pause, type Timer } from '../../../base/clock.ts'
 import type { WritePart } from '../../../base/http/http.ts'
 import { topicErrorOf } from '../../../client/error-response.ts'
@@ -186,24 +187,36 @@ export class Stream {
 
   /** Reads towards a position for some time. Returns false if the stream must be located again. */
   async #catchUp(until: Position, write: WritePart): Promise<boolean> {
-    const { host, principal } = this.#call
-    const client = await host.client(principal)
-    const reader = new RunReader(client, this.#options.topic, this.#position, until)
+    const { bus, host, principal, request } = this.#call
+    const memory = new ReaderMemory(bus, principal.user)
+    let isOnTrack = false
     this.#streams.counts.catchUps++
-    await write(this.#framesFrom(reader)).finally(() => client.close())
-    // A reader that ends early has found nothing but deleted records.
-    return !reader.hasLostTrack && (reader.isStopped || !isBehind(this.#position, until))
+    await memory.run(request.signal, async () => {
+      const client = await host.client(principal)
+      const reader = new RunReader(client, memory, this.#options.topic, this.#position, until)
+      await write(this.#framesFrom(reader, memory)).finally(() => client.close())
+      // A reader that ends early has found nothing but deleted records.
+      isOnTrack = !reader.hasLostTrack && (reader.isStopped || !isBehind(this.#position, until))
+    })
+    return isOnTrack
   }
 
-  /** The server begins this only when it has room, which bounds the memory of all that catch up. */
-  async *#framesFrom(reader: RunReader): AsyncGenerator<string> {
+  /** The server begins this only when it has room, which bounds the number of streams that catch up. */
+  async *#framesFrom(reader: RunReader, memory: ReaderMemory): AsyncGenerator<string> {
     const { clock, turnBudget } = this.#call.host
-    const timer = clock.after(CATCH_UP_MS, () => reader.stop(), 'stream-catch-up')
+    let isLate = false
+    const expire = () => {
+      isLate = true
+      // Otherwise a stream that must wait long for decompression would never get a record.
+      if (!memory.isInUse) reader.stop()
+    }
+    const timer = clock.after(CATCH_UP_MS, expire, 'stream-catch-up')
     try {
       for await (const run of reader.runs(turnBudget)) {
         const frames = framePiecesOf(await this.#select(run.entries), this.#position, run.after)
         this.#position = run.after
         yield* frames
+        if (isLate) reader.stop()
       }
     } finally {
       timer.cancel()

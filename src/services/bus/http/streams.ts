@@ -1,9 +1,10 @@
 /** Counts the streams of a broker, and holds what they share: the feeds, and the thread for their filters. */
+import { OwnerQuota } from '../../../base/owner-quota.ts'
 import type { Thread } from '../../../base/thread.ts'
-import type { Principal } from '../../../security/authorizer.ts'
+import { ownerOf, type Principal } from '../../../security/authorizer.ts'
 import { refusal } from '../../api/failure.ts'
 import { limitText } from '../../api/limit-text.ts'
-import type { Bus, Host } from '../core/context.ts'
+import type { Bus } from '../core/context.ts'
 import type { Position } from '../events/position.ts'
 import { Feed } from './stream-feed.ts'
 
@@ -14,16 +15,18 @@ const WINDOWS_BYTES_MAX = 64 << 20
 
 export class Streams {
   readonly thread: Thread
-  readonly counts = { open: 0, catchUps: 0, gaps: 0, filterErrors: 0 }
-  readonly #host: Host
+  readonly counts = { catchUps: 0, gaps: 0, filterErrors: 0 }
+  readonly #bus: Bus
+  readonly #open = new OwnerQuota()
   readonly #feeds = new Map<string, Feed>()
 
-  constructor({ host }: Bus) {
+  constructor(bus: Bus) {
+    const { host } = bus
     const { metrics } = host
     const { counts } = this
-    this.#host = host
+    this.#bus = bus
     this.thread = host.openThread()
-    metrics.gauge('loggerhead_events_streams', 'Open streams of Server-Sent Events.', () => counts.open)
+    metrics.gauge('loggerhead_events_streams', 'Open streams of Server-Sent Events.', () => this.#open.used)
     metrics.gauge('loggerhead_events_stream_feeds', 'Reads that streams share.', () => this.#feeds.size)
     metrics.counter(
       'loggerhead_events_stream_catch_ups_total',
@@ -42,12 +45,14 @@ export class Streams {
     )
   }
 
-  /** Counts a new stream, or refuses it. The caller lowers `counts.open` when it ends. */
-  admit(): void {
-    const limit = this.#host.settings.value(LIMIT)
-    if (this.counts.open < limit) return void this.counts.open++
-    this.#host.noteLimit(LIMIT)
-    const message = limitText('this broker has too many streams', LIMIT, limit, 'use another broker')
+  /** Counts a new stream, or refuses it. Returns the function to call when it ends. */
+  admit({ user }: Principal): () => void {
+    const { host } = this.#bus
+    const limit = host.settings.value(LIMIT)
+    const release = this.#open.tryTake(ownerOf(user), limit)
+    if (release) return release
+    host.noteLimit(LIMIT)
+    const message = limitText('this broker or this user has too many streams', LIMIT, limit, 'use another broker')
     throw refusal(503, 'TOO_MANY_STREAMS', message)
   }
 
@@ -57,7 +62,7 @@ export class Streams {
     const feed =
       this.#feeds.get(key) ??
       new Feed({
-        host: this.#host,
+        bus: this.#bus,
         principal,
         topic,
         from: end,

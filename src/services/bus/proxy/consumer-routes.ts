@@ -6,6 +6,7 @@
  *                    ├─ sends the records
  *     client ◄───────┴────── settle ──► owner      before the last byte of the response
  */
+import { PollResponseMemory } from '../core/delivery-memory.ts'
 import * as v from 'valibot'
 import { type HttpResponse, queryOf, type WritePart } from '../../../base/http/http.ts'
 import { LinearPattern, PatternError } from '../../../base/linear-pattern.ts'
@@ -238,11 +239,17 @@ async function forward(operation: string, call: Call): Promise<HttpResponse> {
   const type = request.header('accept') === V2 ? V2 : `application/vnd.kafka.${input.accepted}.v2+json`
   const headers = { 'content-type': type, 'content-length': `${payload.length}` }
   if (receipt === undefined) return { status: 200, headers, body: payload }
+  // If the receipt is lost, the records come again.
+  const report = (wasSent: boolean) => callBroker(bus, owner, settle, { key, receipt, wasSent }).catch(() => {})
+  const lease = bus.part(PollResponseMemory).lease(principal.user)
+  if (!lease.tryResize(payload.length)) {
+    await report(false)
+    return { status: 200, headers: { 'content-type': type }, body: '[]' }
+  }
   // The server holds back the last byte until this ends, so the next poll cannot overtake the receipt.
   const body = async (write: WritePart) => {
-    await write(payload)
-    // If the receipt is lost, the records come again.
-    await callBroker(bus, owner, settle, { key, receipt, wasSent: !request.signal.aborted }).catch(() => {})
+    await write(payload).finally(() => lease.resize(0))
+    await report(!request.signal.aborted)
   }
   return { status: 200, headers, body }
 }

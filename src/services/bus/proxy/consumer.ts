@@ -22,7 +22,7 @@ import { type Isolation, type OffsetPlace, offsetsAt, readBounds } from '../../.
 import { keyOf, type TopicPartition } from '../../../client/topic-partition.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import type { Principal } from '../../../security/authorizer.ts'
-import type { Host } from '../core/context.ts'
+import type { Bus, Host } from '../core/context.ts'
 import { type Format, proxyError } from './call.ts'
 import { type BufferedRecord, type Cursor, ReadAhead } from './read-ahead.ts'
 
@@ -56,6 +56,7 @@ const OUTDATED = new Set(['OFFSET_OUT_OF_RANGE', 'UNKNOWN_TOPIC_ID', 'UNKNOWN_TO
 
 export class Consumer {
   readonly config: ConsumerConfig
+  readonly #bus: Bus
   readonly #host: Host
   readonly #client: KafkaClient
   readonly #lock = new Semaphore(1)
@@ -71,7 +72,9 @@ export class Consumer {
   #delivery: { receipt: number; settled: Promise<void>; settle(wasSent: boolean): void } | undefined
   #isClosed = false
 
-  constructor(host: Host, client: KafkaClient, config: ConsumerConfig) {
+  constructor(bus: Bus, client: KafkaClient, config: ConsumerConfig) {
+    const { host } = bus
+    this.#bus = bus
     this.#host = host
     this.#client = client
     this.config = config
@@ -232,8 +235,12 @@ export class Consumer {
     await this.#updateAssignment()
     if (this.#readAhead) return this.#readAhead
     await this.#findPositions()
-    const client = await this.#host.client(this.config.principal)
-    this.#readAhead = new ReadAhead(this.#host, client, this.#cursors, this.config.isolation)
+    const { principal, isolation } = this.config
+    const client = await this.#host.client(principal)
+    const reclaim = () => {
+      if (!this.#lock.isBusy && !this.#delivery) this.#stopReading()
+    }
+    this.#readAhead = new ReadAhead(this.#bus, client, { user: principal.user, cursors: this.#cursors, isolation, reclaim })
     // A rebalance that began meanwhile had nothing to interrupt.
     if (this.#mustAssign || this.#isClosed) this.#readAhead.close()
     return this.#readAhead

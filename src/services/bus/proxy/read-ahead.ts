@@ -4,6 +4,8 @@
  * Invariant: a record stays in the buffer, and the position of its partition stays before it, until `advance`
  * says that the client has it.
  */
+import { payloadBytesOf } from '../../../protocol/record.ts'
+import { DeliveryMemory, type MemoryLease, ReaderMemory } from '../core/delivery-memory.ts'
 import { waitAtMost } from '../../../base/clock.ts'
 import type { FetchedRecord } from '../../../client/fetched-records.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
@@ -11,7 +13,7 @@ import type { Isolation } from '../../../client/offsets.ts'
 import { type ReadBatch, Reader } from '../../../client/reader.ts'
 import { keyOf, type TopicPartition } from '../../../client/topic-partition.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
-import type { Host } from '../core/context.ts'
+import type { Bus, Host } from '../core/context.ts'
 
 /** The place of an instance in a partition. An offset is undefined until it is known. */
 export interface Cursor extends TopicPartition {
@@ -30,9 +32,19 @@ export interface BufferedRecord {
 
 /** The size of the buffer, of a Fetch response, and of the records in a poll. One batch may be larger. */
 const BUFFER_BYTES = 1 << 20
-const PARTITION_BYTES = 256 << 10
+/** A poll returns no headers. */
+const FETCH = { maxBytes: BUFFER_BYTES, partitionBytesMax: 256 << 10, headersMax: 0 }
 /** The cost of a record beside its key and value, in memory and in a response. */
 const RECORD_BYTES = 100
+
+export interface ReadAheadOptions {
+  readonly user: string
+  /** All of them need a position. */
+  readonly cursors: ReadonlyMap<string, Cursor>
+  readonly isolation: Isolation
+  /** Called when the client does not poll, and others need the buffer's memory. */
+  reclaim(): void
+}
 
 export class ReadAhead {
   /** Why no further records come. */
@@ -40,26 +52,29 @@ export class ReadAhead {
   readonly #host: Host
   readonly #client: KafkaClient
   readonly #cursors: ReadonlyMap<string, Cursor>
-  readonly #reader: Reader
+  readonly #lease: MemoryLease
+  readonly #closing = new AbortController()
+  #reader: Reader | undefined
   readonly #records: BufferedRecord[] = []
   #bytes = 0
-  #isClosed = false
   #onRecords = () => {}
   #onRoom = () => {}
 
-  /** Takes over the client, because a long poll holds up its other requests. All cursors need a position. */
-  constructor(host: Host, client: KafkaClient, cursors: ReadonlyMap<string, Cursor>, isolation: Isolation) {
-    this.#host = host
+  /** Takes over the client, because a long poll holds up its other requests. */
+  constructor(bus: Bus, client: KafkaClient, { user, cursors, isolation, reclaim }: ReadAheadOptions) {
+    this.#host = bus.host
     this.#client = client
     this.#cursors = cursors
-    const positions = Array.from(cursors.values(), cursor => ({ ...cursor, offset: cursor.position! }))
-    // A poll returns no headers.
-    const options = { isolation, maxBytes: BUFFER_BYTES, partitionBytesMax: PARTITION_BYTES, headersMax: 0 }
-    this.#reader = new Reader(client, positions, options)
-    this.#fill().catch(error => {
+    this.#lease = bus.part(DeliveryMemory).lease(user, reclaim)
+    const memory = new ReaderMemory(bus, user)
+    memory.run(this.#closing.signal, () => this.#fill(isolation, memory)).catch(error => {
       this.failure = error
       this.#onRecords()
     })
+  }
+
+  get #isClosed(): boolean {
+    return this.#closing.signal.aborted
   }
 
   /** Returns the first records, at least one. Waits for it until a timeout, a failure or `close`. */
@@ -70,7 +85,7 @@ export class ReadAhead {
     }
     let bytes = 0
     const end = this.#records.findIndex(({ record }, index) => {
-      bytes += sizeOf(record)
+      bytes += payloadBytesOf(record)
       return index > 0 && (bytes > bytesMax || bytes + index * RECORD_BYTES > BUFFER_BYTES)
     })
     return this.#records.slice(0, end < 0 ? undefined : end)
@@ -80,21 +95,26 @@ export class ReadAhead {
   advance(count: number): void {
     for (const { cursor, record, nextOffset } of this.#records.splice(0, count)) {
       cursor.position = nextOffset
-      this.#bytes -= sizeOf(record) + RECORD_BYTES
+      this.#bytes -= payloadBytesOf(record) + RECORD_BYTES
     }
+    if (!this.#isClosed) this.#lease.resize(this.#bytes)
     this.#onRoom()
   }
 
   /** Stops fetching. The records in the buffer remain. */
   close(): void {
-    this.#isClosed = true
-    this.#reader.stop()
+    this.#closing.abort()
+    this.#reader?.stop()
+    this.#lease.resize(0)
     this.#onRecords()
     this.#onRoom()
     void this.#client.close()
   }
 
-  async #fill(): Promise<void> {
+  async #fill(isolation: Isolation, { mayRetain }: ReaderMemory): Promise<void> {
+    const buffered = new Map(this.#records.map(({ cursor, nextOffset }) => [cursor, nextOffset]))
+    const positions = Array.from(this.#cursors.values(), cursor => ({ ...cursor, offset: buffered.get(cursor) ?? cursor.position! }))
+    this.#reader = new Reader(this.#client, positions, { ...FETCH, isolation, mayRetain })
     for await (const batch of this.#reader.batches()) {
       this.#add(batch)
       await this.#host.turnBudget.pause()
@@ -116,12 +136,9 @@ export class ReadAhead {
     for (const record of records) {
       const nextOffset = record === records.at(-1) ? batch.nextOffset : record.offset + 1
       this.#records.push({ cursor, record, nextOffset })
-      this.#bytes += sizeOf(record) + RECORD_BYTES
+      this.#bytes += payloadBytesOf(record) + RECORD_BYTES
     }
+    this.#lease.resize(this.#bytes)
     if (records.length > 0) this.#onRecords()
   }
-}
-
-function sizeOf({ key, value }: FetchedRecord): number {
-  return (key?.length ?? 0) + (value?.length ?? 0)
 }

@@ -4,13 +4,19 @@
  * Invariant: no record is skipped. A response ends before a record that does not have the instance's format,
  * and the next poll fails at it.
  */
+import type { TurnBudget } from '../../../base/clock.ts'
+import { PIECE_BYTES, slicesOf } from '../events/cloud-event.ts'
 import { isUtf8 } from 'node:buffer'
 import type { Decoding } from '../../../client/records/record-codec.ts'
-import { isJson } from '../events/is-json.ts'
+import { isJson, isJsonInSteps } from '../events/is-json.ts'
 import { type Call, type Format, proxyError } from './call.ts'
 import type { BufferedRecord } from './read-ahead.ts'
 import { decodeRecords } from './schemas.ts'
 
+/** The JSON of a key or a value, which is in pieces if it is large. */
+type Field = Decoding | { readonly json: readonly Buffer[] }
+
+const QUOTE = Buffer.from('"')
 const NULL = { json: 'null' }
 /** Asking the clock for each small record would cost more than writing it. */
 const SLICE_CHARACTERS = 64 << 10
@@ -25,10 +31,24 @@ export async function renderRecords(
   const slices: Buffer[] = []
   let text = '['
   let count = 0
+  const { turnBudget } = call.bus.host
+  const append = (name: string, json: string | readonly Buffer[]) => {
+    text += `,"${name}":`
+    if (typeof json === 'string') text += json
+    else {
+      slices.push(Buffer.from(text), ...json)
+      text = ''
+    }
+  }
+  const fieldOf = (bytes: Buffer | null, part: 'key' | 'value'): Field | Promise<Field> => {
+    if (bytes === null) return NULL
+    if (!decode) return decoded![count]![part]
+    return bytes.length > PIECE_BYTES ? largeFieldOf(bytes, format, turnBudget) : decode(bytes)
+  }
   for (const { cursor, record } of decoded ? records.slice(0, decoded.length) : records) {
     const { topic, partition } = cursor
-    const key = record.key === null ? NULL : (decode?.(record.key) ?? decoded![count]!.key)
-    const value = record.value === null ? NULL : (decode?.(record.value) ?? decoded![count]!.value)
+    const key = await fieldOf(record.key, 'key')
+    const value = await fieldOf(record.value, 'value')
     if ('fault' in key || 'fault' in value) {
       if (count > 0) break
       const fault = 'fault' in key ? `key ${key.fault}` : `value ${'fault' in value && value.fault}`
@@ -36,13 +56,27 @@ export async function renderRecords(
       throw proxyError('UNREADABLE_RECORD', `${place}, the ${fault}: seek past it, or use the format binary`)
     }
     // The name of a topic needs no escapes.
-    text += `${count++ > 0 ? ',' : ''}{"topic":"${topic}","key":${key.json},"value":${value.json},"partition":${partition},"offset":${record.offset}}`
+    text += `${count++ > 0 ? ',' : ''}{"topic":"${topic}"`
+    append('key', key.json)
+    append('value', value.json)
+    text += `,"partition":${partition},"offset":${record.offset}}`
     if (text.length < SLICE_CHARACTERS) continue
     slices.push(Buffer.from(text))
     text = ''
-    await call.bus.host.turnBudget.pause()
+    await turnBudget.pause()
   }
+  if (slices.length > 0) await turnBudget.pause()
   return { payload: Buffer.concat([...slices, Buffer.from(`${text}]`)]), count }
+}
+
+async function largeFieldOf(bytes: Buffer, format: Format, budget: TurnBudget): Promise<Field> {
+  if (format === 'json') return (await isJsonInSteps(bytes, budget)) ? { json: [bytes] } : faultOf(bytes)
+  const json = [QUOTE]
+  for (const slice of slicesOf(bytes)) {
+    await budget.pause()
+    json.push(Buffer.from(slice.toString('base64'), 'latin1'))
+  }
+  return { json: [...json, QUOTE] }
 }
 
 function base64Of(bytes: Buffer): Decoding {
@@ -52,6 +86,9 @@ function base64Of(bytes: Buffer): Decoding {
 function jsonOf(bytes: Buffer): Decoding {
   if (bytes.length === 0) return NULL
   // Without this check, a producer could forge further records in the response.
-  if (isJson(bytes)) return { json: String(bytes) }
+  return isJson(bytes) ? { json: String(bytes) } : faultOf(bytes)
+}
+
+function faultOf(bytes: Buffer): Decoding {
   return { fault: isUtf8(bytes) ? 'is not JSON' : 'is not UTF-8' }
 }

@@ -1,11 +1,11 @@
 /**
  * Carries the events of one subscription to its sink and to its dead letters, and notes the last attempts.
  */
+import { payloadBytesOf } from '../../../protocol/record.ts'
 import { createTopics, settle } from '../../../client/topics.ts'
 import { type Bus, withClient } from '../core/context.ts'
-import { EventRenderer, RENDERED_AT_ONCE_BYTES } from '../core/event-renderer.ts'
 import { SharedProducer } from '../core/shared-producer.ts'
-import { eventOf, isLargeEvent } from '../events/cloud-event.ts'
+import { eventOf, PIECE_BYTES } from '../events/cloud-event.ts'
 import type { PlacedRecord, Task } from './cursor.ts'
 import { deadLetterOf } from './dead-letter.ts'
 import { type Definition, groupOf } from './definition.ts'
@@ -61,19 +61,18 @@ export class Courier {
     attempt: number,
     timeoutMs = this.#timeoutMs,
   ): Promise<SinkResponse> {
-    const { clock } = this.#bus.host
+    const { clock, turnBudget } = this.#bus.host
     const { spec, secret, oldSecret } = this.#definition
     const sink = this.#sink
+    if (payloadBytesOf(record) > PIECE_BYTES) await turnBudget.yield()
     const event = eventOf(place, record)
-    const isLarge = spec.format === 'structured' && isLargeEvent(event, RENDERED_AT_ONCE_BYTES)
-    const body = isLarge ? await this.#bus.part(EventRenderer).render(event).then(Buffer.concat) : undefined
     const { topic, topicId, partition } = place
     const { offset } = record
     const [timeMs, beganMs] = [clock.wall(), clock.mono()]
     const secrets = oldSecret && timeMs < oldSecret.until ? [secret, oldSecret.secret] : [secret]
     const target = { sink, format: spec.format, headers: spec.headers, secrets }
     const id = webhookIdOf(this.#name, topicId, partition, offset)
-    const request = sinkRequestOf(target, id, event, timeMs, body)
+    const request = await sinkRequestOf(target, id, event, timeMs, turnBudget)
     const { status, text, ...rest } = await this.#sender.send(request, timeoutMs)
     // A slice of a string would keep the whole string.
     const response = text && Buffer.from(text).toString('utf8', 0, RESPONSE_BYTES_MAX)

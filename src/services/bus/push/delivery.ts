@@ -13,6 +13,7 @@
  * - With `ordering`, a cursor has one event under way, including its retries.
  * - Memory has a window of new events, and a few retries. Of the other retries it has only an index.
  */
+import { payloadBytesOf } from '../../../protocol/record.ts'
 import { Heap } from '../../../base/heap.ts'
 import { Queue } from '../../../base/queue.ts'
 import type { Random } from '../../../base/random.ts'
@@ -113,10 +114,8 @@ export class Delivery {
     const cursorId = cursor.id
     // An earlier owner may have saved the retry, but not the position after it.
     if (this.retries.size > 0 && this.retries.has(retryIdOf({ cursorId, offset }))) return
-    const { key, value, headers, timestamp } = record
-    let bytes = OVERHEAD_BYTES.event + (key?.length ?? 0) + (value?.length ?? 0)
-    for (const header of headers)
-      bytes += OVERHEAD_BYTES.header + header.key.length + (header.value?.length ?? 0)
+    const { headers, timestamp } = record
+    const bytes = OVERHEAD_BYTES.event + headers.length * OVERHEAD_BYTES.header + payloadBytesOf(record)
     const task: Task = {
       cursorId,
       offset,
@@ -151,20 +150,28 @@ export class Delivery {
     for (let task = all.shift(); task; task = all.shift()) if (task.cursor) this.#fresh.push(task)
   }
 
+  /** Rewinds all cursors, except those that would read an event again which is still under way. */
+  dropWindow(): void {
+    const hasNewEventsLast = ({ open }: Cursor) =>
+      [...open].every((task, at, tasks) => task.phase === 'new' || tasks[at - 1]?.phase !== 'new')
+    this.rewind([...this.cursors.values()].filter(hasNewEventsLast))
+  }
+
+  /** Returns whether a new event would be sent now. */
+  hasDemand(now: number): boolean {
+    const { concurrency } = this.policy
+    return !this.isFull && this.#requests < Math.min(concurrency, this.breaker.limit) && this.#allowedAt(now) <= now
+  }
+
   /** Starts what may start now. Returns the time at which more may, unless another input comes first. */
   poll(now: number, requestsMax = Number.POSITIVE_INFINITY): number {
-    const { rate } = this.policy
     const concurrency = Math.min(this.policy.concurrency, requestsMax)
     while (this.#requests < Math.min(concurrency, this.breaker.limit)) {
       const hasFresh = this.#fresh.length > 0 && !this.isFull
       // Retries get half of the requests at most, so that those which hang leave room for new events.
       const retry = this.#retrying < Math.ceil(concurrency / 2) ? this.#waiting.first : undefined
       const dueAt = retry?.dueAt ?? Number.POSITIVE_INFINITY
-      const allowedAt = Math.max(
-        this.breaker.nextAt,
-        rate === null ? now : now + this.#rate.delayMs(rate, now),
-      )
-      const startAt = Math.max(allowedAt, hasFresh ? now : dueAt)
+      const startAt = Math.max(this.#allowedAt(now), hasFresh ? now : dueAt)
       if (startAt > now) return startAt
       this.#wasRetry = dueAt <= now && !(hasFresh && this.#wasRetry)
       this.#start(this.#wasRetry ? this.#takeRetry() : this.#takeFresh(), now)
@@ -247,6 +254,11 @@ export class Delivery {
         task.dueAt = Math.min(task.dueAt, now)
         task.isHurried = true
       }
+  }
+
+  #allowedAt(now: number): number {
+    const { rate } = this.policy
+    return Math.max(this.breaker.nextAt, rate === null ? now : now + this.#rate.delayMs(rate, now))
   }
 
   #takeRetry(): Task {

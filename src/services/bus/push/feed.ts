@@ -4,6 +4,7 @@
  *
  * Invariant: a cursor gets each record once and in order, and only those of the topic with its id.
  */
+import { ReaderMemory } from '../core/delivery-memory.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { readBounds } from '../../../client/offsets.ts'
 import { type ReadBatch, Reader } from '../../../client/reader.ts'
@@ -12,7 +13,7 @@ import { KafkaError } from '../../../protocol/errors.ts'
 import type { BatchRecord } from '../../../protocol/record.ts'
 import type { Principal } from '../../../security/authorizer.ts'
 import { failureOf } from '../../api/failure.ts'
-import type { Host } from '../core/context.ts'
+import type { Bus, Host } from '../core/context.ts'
 import { HEADERS_MAX } from '../events/cloud-event.ts'
 import type { Cursor, PlacedRecord } from './cursor.ts'
 
@@ -43,6 +44,7 @@ export interface FeedTarget {
 export class Feed {
   /** Why the latest reader has failed, for all partitions or for one. */
   problem: string | undefined
+  readonly #bus: Bus
   readonly #host: Host
   readonly #target: FeedTarget
   /** The cursors whose partitions have lost their ends. */
@@ -51,8 +53,9 @@ export class Feed {
   #reading = new AbortController()
   #wake: (() => void) | undefined
 
-  constructor(host: Host, target: FeedTarget) {
-    this.#host = host
+  constructor(bus: Bus, target: FeedTarget) {
+    this.#bus = bus
+    this.#host = bus.host
     this.#target = target
   }
 
@@ -76,7 +79,10 @@ export class Feed {
     this.#reading = new AbortController()
     this.problem = undefined
     const { signal } = this.#reading
-    if (this.#cursors.length > 0) this.#read(this.#cursors, signal).catch(error => this.#fail(error, signal))
+    const cursors = this.#cursors
+    if (cursors.length === 0) return
+    const memory = new ReaderMemory(this.#bus, this.#target.principal.user)
+    memory.run(signal, () => this.#read(cursors, memory, signal)).catch(error => this.#fail(error, signal))
   }
 
   /** Looks up the bounds of partitions. A reader that waits for room or for a retry does not see them. */
@@ -101,7 +107,8 @@ export class Feed {
     if (hasMoved) this.#restart()
   }
 
-  async #read(cursors: readonly Cursor[], signal: AbortSignal): Promise<void> {
+  async #read(cursors: readonly Cursor[], { mayRetain }: ReaderMemory, signal: AbortSignal): Promise<void> {
+    await this.#whenRoom(signal)
     const client = await this.#host.client(this.#target.principal)
     const byKey = new Map(cursors.map(cursor => [keyOf(cursor), cursor]))
     const positions = cursors.map(({ topic, partition, source, next, end }) => ({
@@ -125,6 +132,7 @@ export class Feed {
       partitionBytesMax,
       onUnreadable,
       ownsClient: true,
+      mayRetain,
     })
     const stop = () => {
       reader.stop()
@@ -139,8 +147,10 @@ export class Feed {
         if (client.view.topicIdOf(cursor.topic) !== cursor.topicId)
           throw new KafkaError('UNKNOWN_TOPIC_ID', `the topic ${cursor.topic} was deleted`)
         await this.#hand(cursor, batch, signal)
+        await this.#whenRoom(signal)
       }
     } finally {
+      signal.removeEventListener('abort', stop)
       stop()
     }
   }
@@ -153,10 +163,7 @@ export class Feed {
     const start = Math.min(logStartOffset, records[0]?.offset ?? nextOffset)
     if (cursor.next < start) target.skip(cursor, start)
     for (let at = 0; at === 0 || at < records.length; at += SLICE_RECORDS) {
-      while (!target.hasRoom && !signal.aborted)
-        await new Promise<void>(resolve => {
-          this.#wake = resolve
-        })
+      await this.#whenRoom(signal)
       await this.#host.turnBudget.pause()
       if (signal.aborted) return
       const slice = records.slice(at, at + SLICE_RECORDS)
@@ -164,6 +171,13 @@ export class Feed {
       if (signal.aborted) return
       target.take(cursor, slice, events, records[at + SLICE_RECORDS]?.offset ?? nextOffset)
     }
+  }
+
+  async #whenRoom(signal: AbortSignal): Promise<void> {
+    while (!this.#target.hasRoom && !signal.aborted)
+      await new Promise<void>(resolve => {
+        this.#wake = resolve
+      })
   }
 
   #fail(error: unknown, signal: AbortSignal): void {

@@ -25,6 +25,8 @@ interface Subscriber {
   readonly definition: Definition
   readonly delivery: Delivery
   readonly ledger: Ledger
+  /** Whether it has given up its window for others, and has had no use for new events since. */
+  readonly isParked: boolean
   /** Called after each change of the state machine or of a cursor. */
   proceed(): void
 }
@@ -41,8 +43,8 @@ export class Intake implements FeedTarget {
     this.#bus = bus
     this.#resources = bus.part(PushResources)
     this.#subscriber = subscriber
-    this.#live = new Feed(bus.host, this)
-    this.#job = new Feed(bus.host, this)
+    this.#live = new Feed(bus, this)
+    this.#job = new Feed(bus, this)
   }
 
   get principal(): Principal {
@@ -54,7 +56,8 @@ export class Intake implements FeedTarget {
   }
 
   get hasRoom(): boolean {
-    return this.#subscriber.delivery.windowBytes < this.#resources.windowBytes
+    const { isParked, delivery } = this.#subscriber
+    return !isParked && delivery.windowBytes < this.#resources.windowBytes
   }
 
   /** Why some records cannot be read. */

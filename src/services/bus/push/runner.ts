@@ -8,6 +8,7 @@
  * - No request and no dead letter has an event that the subscription's user may not read at that moment.
  * - After `stop`, nothing is sent, and a late response changes nothing.
  */
+import { DeliveryMemory, type MemoryLease } from '../core/delivery-memory.ts'
 import type { Timer } from '../../../base/clock.ts'
 import { commitOffsets } from '../../../client/group-offsets.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
@@ -43,8 +44,12 @@ export class Runner {
   readonly intake: Intake
   readonly progress: Progress
   definition: Definition
+  isParked = false
   readonly #host: Host
   readonly #resources: PushResources
+  readonly #memory: DeliveryMemory
+  #window: MemoryLease | undefined
+  readonly #stopping = new AbortController()
   /** Due times outlast this broker, so they are wall times. But a jump of the clock must not move them. */
   readonly #epochMs: number
   readonly #timers: Partial<Record<'due' | 'checkpoint' | 'watch', Timer | undefined>> = {}
@@ -57,18 +62,18 @@ export class Runner {
   #committed = ''
   #committing: Promise<void> | undefined
   #committer: KafkaClient | undefined
-  #isStopped = false
 
   constructor(bus: Bus, store: Store, definition: Definition) {
     const { host } = bus
     this.#host = host
     this.#resources = bus.part(PushResources)
+    this.#memory = bus.part(DeliveryMemory)
     this.#epochMs = host.clock.wall() - host.clock.mono()
     this.name = store.name
     this.definition = definition
     const effects: Effects = {
-      send: task => void this.#send(task),
-      bury: task => void this.#bury(task),
+      send: task => void this.#withMemoryFor(task, () => this.#send(task)),
+      bury: task => void this.#withMemoryFor(task, () => this.#bury(task)),
       save: task => this.progress.save(task),
       forget: task => this.progress.forget(task),
       blockingChanged: () => this.#isStopped || this.intake.update(),
@@ -85,12 +90,20 @@ export class Runner {
     return this.progress.ledger
   }
 
+  get #isStopped(): boolean {
+    return this.#stopping.signal.aborted
+  }
+
   /** Applies a definition from now on. The events that are read already stay. */
   configure(definition: Definition): void {
     if (this.#isStopped) return
     this.definition = definition
     this.delivery.policy = policyOf(definition, this.#host)
     this.courier.configure(definition)
+    const earlier = this.#window
+    this.#window = this.#memory.lease(definition.principal.user, () => this.#park())
+    this.#window.resize(this.delivery.windowBytes)
+    earlier?.resize(0)
     this.intake.suspend()
     this.watch()
   }
@@ -185,7 +198,8 @@ export class Runner {
 
   async stop(): Promise<void> {
     if (this.#isStopped) return
-    this.#isStopped = true
+    this.#stopping.abort()
+    this.#window?.resize(0)
     this.#resources.running--
     this.#resources.connections -= this.#connections
     for (const timer of Object.values(this.#timers)) timer?.cancel()
@@ -211,9 +225,21 @@ export class Runner {
     return Math.floor(this.#epochMs + this.#host.clock.mono())
   }
 
+  /** Frees the events that wait for the sink. They are read again when it can take one. */
+  #park(): void {
+    this.isParked = true
+    this.intake.suspend()
+    this.delivery.dropWindow()
+    this.#window?.resize(this.delivery.windowBytes)
+    if (!this.findLack()) this.intake.update()
+  }
+
   #poll(): void {
-    if (this.#isStopped || this.ledger.paused !== null) return
+    if (this.#isStopped) return
+    this.#window?.resize(this.delivery.windowBytes)
+    if (this.ledger.paused !== null) return
     const now = this.#now()
+    this.isParked &&= !this.delivery.hasDemand(now)
     const dueAt = this.delivery.poll(now, this.#resources.requestsMaxFor(this.#connections))
     this.#countConnections()
     this.intake.noteRoom()
@@ -232,6 +258,16 @@ export class Runner {
     const count = Math.max(this.delivery.requests, this.courier.connections)
     this.#resources.connections += count - this.#connections
     this.#connections = count
+  }
+
+  /** The record of a saved retry is not in the window, and must wait for room before it is read. */
+  async #withMemoryFor(task: Task, work: () => Promise<void>): Promise<void> {
+    if (task.cursor) return work()
+    const lease = this.#memory.lease(this.definition.principal.user)
+    if (task.record) lease.resize(task.bytes)
+    // Reading it from the log makes a copy. A signal of its own avoids Node's warning about many listeners.
+    else if (!lease.tryResize(2 * task.bytes) && !(await lease.acquire(2 * task.bytes, AbortSignal.any([this.#stopping.signal])))) return
+    await work().finally(() => lease.resize(0))
   }
 
   async #send(task: Task): Promise<void> {

@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest'
 import { SeededRandom } from '../../../base/random.ts'
-import { isSecret, newSecret, signatureOf, webhookIdOf } from './signature.ts'
+import { isSecret, newSecret, WebhookSigner, webhookIdOf } from './signature.ts'
 
 test('the signature is the one in the test vector of Standard Webhooks, once for each secret', () => {
   const secret = 'whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw'
   const body = Buffer.from('{"test": 2432232314}')
   const expected = 'v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE='
-  expect(signatureOf([secret, secret], 'msg_p5jXN8AQM9LWM0D4loKWxJek', 1_614_265_330, body)).toBe(
+  expect(new WebhookSigner([secret, secret], 'msg_p5jXN8AQM9LWM0D4loKWxJek', 1_614_265_330).update(body).digest()).toBe(
     `${expected} ${expected}`,
   )
 })

@@ -34,15 +34,22 @@ export function webhookIdOf(
   return `msg_${fingerprint('sha256', `${topicId} ${partition} ${offset} ${subscription}`).slice(0, 32)}`
 }
 
-/** Returns the value of `webhook-signature`. A sink accepts it if it knows one of the secrets. */
-export function signatureOf(
-  secrets: readonly string[],
-  id: string,
-  seconds: number,
-  body: Uint8Array,
-): string {
-  const sign = (key: Buffer) => crypto().createHmac('sha256', key).update(`${id}.${seconds}.`).update(body)
-  return secrets.map(secret => `v1,${sign(keyOf(secret)).digest('base64')}`).join(' ')
+/** Computes the value of `webhook-signature`. A sink accepts it if it knows one of the secrets. */
+export class WebhookSigner {
+  readonly #hmacs
+
+  constructor(secrets: readonly string[], id: string, seconds: number) {
+    this.#hmacs = secrets.map(secret => crypto().createHmac('sha256', keyOf(secret)).update(`${id}.${seconds}.`))
+  }
+
+  update(piece: Uint8Array): this {
+    for (const hmac of this.#hmacs) hmac.update(piece)
+    return this
+  }
+
+  digest(): string {
+    return this.#hmacs.map(hmac => `v1,${hmac.digest('base64')}`).join(' ')
+  }
 }
 
 function keyOf(secret: string): Buffer {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { SeededRandom } from '../../../base/random.ts'
-import { newSecret, signatureOf } from './signature.ts'
+import { newSecret, WebhookSigner } from './signature.ts'
 import { headersProblemOf, sinkRequestOf } from './sink-request.ts'
 
 const DATA = '{"n":9223372036854775807}'
@@ -19,10 +19,10 @@ test.each([
   ['raw', DATA, ['application/json', undefined]],
 ] as const)(
   'the format %s has its own body, and the signature covers that',
-  (format, text, [type, ceType]) => {
+  async (format, text, [type, ceType]) => {
     const secrets = [newSecret(new SeededRandom(1))]
     const target = { sink: new URL('http://a'), format, headers: { authorization: 'x' }, secrets }
-    const request = sinkRequestOf(target, 'msg_1', EVENT, 5_999)
+    const request = await sinkRequestOf(target, 'msg_1', EVENT, 5_999, { pause: () => undefined })
     const headers = Object.fromEntries(request.headers)
     expect([String(request.body), headers['ce-type']]).toEqual([text, ceType])
     expect(headers).toMatchObject({
@@ -30,7 +30,7 @@ test.each([
       'content-type': type,
       'webhook-id': 'msg_1',
       'webhook-timestamp': '5',
-      'webhook-signature': signatureOf(secrets, 'msg_1', 5, Buffer.from(text)),
+      'webhook-signature': new WebhookSigner(secrets, 'msg_1', 5).update(Buffer.from(text)).digest(),
     })
   },
 )

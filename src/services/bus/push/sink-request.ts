@@ -6,6 +6,8 @@
  *     binary       the data of the event      in `ce-` headers, which the signature does not cover
  *     raw          the data of the event      left out
  */
+import { bufferOf } from '../../../base/http/http-exchange.ts'
+import type { TurnBudget } from '../../../base/clock.ts'
 import { isValidHeader } from '../../../base/http/http-client.ts'
 import {
   binaryHeadersOf,
@@ -13,9 +15,12 @@ import {
   contentTypeOf,
   STRUCTURED_TYPE,
   structuredOf,
+  structuredPiecesOf,
+  isLargeEvent,
+  slicesOf,
 } from '../events/cloud-event.ts'
 import type { SinkRequest } from './sender.ts'
-import { signatureOf } from './signature.ts'
+import { WebhookSigner } from './signature.ts'
 
 const HEADERS_MAX = 32
 const HEADER_BYTES_MAX = 8 << 10
@@ -35,21 +40,25 @@ export interface SinkTarget {
   readonly secrets: readonly string[]
 }
 
-/**
- * Returns the request for one attempt. Each attempt needs its own, because the time is signed. `rendered` is
- * the body, if the caller has it already.
- */
-export function sinkRequestOf(
-  target: SinkTarget,
-  id: string,
-  event: CloudEvent,
-  nowMs: number,
-  rendered?: Buffer,
-): SinkRequest {
+/** Returns the request for one attempt. Each attempt needs its own, because the time is signed. */
+export async function sinkRequestOf(target: SinkTarget, id: string, event: CloudEvent, nowMs: number, budget: Pick<TurnBudget, 'pause'>): Promise<SinkRequest> {
   const { sink, format, secrets } = target
-  const body =
-    rendered ?? (format === 'structured' ? Buffer.from(structuredOf(event)) : (event.data ?? NO_BYTES))
   const seconds = Math.floor(nowMs / 1_000)
+  const signer = new WebhookSigner(secrets, id, seconds)
+  let body: SinkRequest['body']
+  if (isLargeEvent(event)) {
+    // Its JSON can be six times as large. So it is made twice, and not kept for a slow sink.
+    const pieces = () => bodyPiecesOf(event, format, budget)
+    let length = 0
+    for await (const piece of pieces()) {
+      signer.update(piece)
+      length += piece.length
+    }
+    body = { length, pieces }
+  } else {
+    body = format === 'structured' ? Buffer.from(structuredOf(event)) : (event.data ?? NO_BYTES)
+    signer.update(body)
+  }
   const headers = Object.entries(target.headers ?? {})
   if (!headers.some(([name]) => name.toLowerCase() === 'user-agent'))
     headers.push(['user-agent', 'Loggerhead'])
@@ -57,9 +66,17 @@ export function sinkRequestOf(
     ...headersOf(event, format),
     ['webhook-id', id],
     ['webhook-timestamp', String(seconds)],
-    ['webhook-signature', signatureOf(secrets, id, seconds, body)],
+    ['webhook-signature', signer.digest()],
   )
   return { url: sink, headers, body }
+}
+
+async function* bodyPiecesOf(event: CloudEvent, format: SinkTarget['format'], budget: Pick<TurnBudget, 'pause'>): AsyncGenerator<Buffer> {
+  await budget.pause()
+  for (const piece of format === 'structured' ? structuredPiecesOf(event) : slicesOf(event.data ?? NO_BYTES)) {
+    yield bufferOf(piece)
+    await budget.pause()
+  }
 }
 
 function headersOf(event: CloudEvent, format: SinkTarget['format']): [string, string][] {

@@ -12,7 +12,7 @@ import { fetchCommitted } from '../../../client/group-offsets.ts'
 import { Producer } from '../../../client/producer.ts'
 import { TransactionalProducer } from '../../../client/records/transactional-producer.ts'
 import { deleteTopics, growTopics, trimPartitions } from '../../../client/topics.ts'
-import { signatureOf } from './signature.ts'
+import { WebhookSigner } from './signature.ts'
 
 test('delivers the matching, committed events after the PUT, signed, and shows no secret again', () =>
   PushScene.play(async scene => {
@@ -56,12 +56,10 @@ test('delivers the matching, committed events after the PUT, signed, and shows n
     expect((await scene.post('test')).json).toMatchObject({ status: 200, attempt: 1 })
     for (const [index, secrets] of [[created.secret], [secret, created.secret]].entries()) {
       const { headers, body } = sink.requests[index]!
-      const signature = signatureOf(
+      const signature = new WebhookSigner(
         secrets,
         headers['webhook-id']!,
-        Number(headers['webhook-timestamp']),
-        body,
-      )
+        Number(headers['webhook-timestamp'])).update(body).digest()
       expect(headers).toMatchObject({ 'webhook-signature': signature, token: 'sesame' })
     }
     const reads = [SUBSCRIPTIONS, BILLING, `${BILLING}/attempts`].map(path => bus.fetch(`GET ${path}`))
