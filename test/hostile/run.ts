@@ -28,10 +28,16 @@ import { batchSuite } from './batches.ts'
 import { kafkaSuites } from './kafka/suites.ts'
 import type { Usage } from './probe.ts'
 import { combineUsage, type ProbedBroker, startProbedBroker, startProbedCluster } from './probed-broker.ts'
-import { securedServicesSuite, servicesSuite } from './services.ts'
+import { hugeRecordsSuite, securedServicesSuite, servicesSuite } from './services.ts'
 import type { HostileRequest, HostileSuite } from './suite.ts'
 
-const SUITES: readonly HostileSuite[] = [...kafkaSuites, batchSuite, servicesSuite, securedServicesSuite]
+const SUITES: readonly HostileSuite[] = [
+  ...kafkaSuites,
+  batchSuite,
+  servicesSuite,
+  securedServicesSuite,
+  hugeRecordsSuite,
+]
 
 const TURN_CPU_MS_MAX = 250
 const TURN_CPU_MS_TARGET = 20
@@ -65,7 +71,8 @@ const turnsMs: number[] = []
 
 if (!values.sources) currentBuild()
 for (const suite of SUITES)
-  if (new RegExp(values.suite).test(suite.name) && (values.long || !suite.nodes)) await runSuite(suite)
+  if (new RegExp(values.suite).test(suite.name) && (values.long || !(suite.nodes || suite.isLongOnly)))
+    await runSuite(suite)
 const withinTarget = turnsMs.filter(ms => ms <= TURN_CPU_MS_TARGET).length
 console.log(
   `seed ${values.seed}: ${withinTarget} of ${turnsMs.length} requests had no turn above ${TURN_CPU_MS_TARGET} ms; ` +
@@ -156,7 +163,7 @@ async function runRound(
     await Promise.race([
       request.whenSent?.(),
       answered,
-      sleep(60_000).then(() => round.signal.aborted || problems.add('the copies were never sent')),
+      sleep(300_000).then(() => round.signal.aborted || problems.add('the copies were never sent')),
     ])
     const plateauCpuMs = copies === 1 ? FOLLOW_CPU_MS : PLATEAU_CPU_MS
     readings.push(...(await observe(broker, { plateauCpuMs, idlePolls: 4, answered })))

@@ -11,6 +11,7 @@ import type { ProbedBroker } from './probed-broker.ts'
 import { nbdRequestsOf, nfsRequestsOf } from './services/export-requests.ts'
 import { httpRequestsOf } from './services/http-requests.ts'
 import { httpRoutesOf } from './services/http-routes.ts'
+import { hugeRecordRequestsOf } from './services/huge-records.ts'
 import { joinedRequestsOf, requestsOf, type Series } from './services/series.ts'
 import {
   ask,
@@ -41,10 +42,12 @@ export const servicesSuite: HostileSuite = {
   options: () => ({ settings: SETTINGS }),
   async generate(broker) {
     const target = { ports: await portsOf(broker), login: {} }
+    // Beside the others, the creation of its partitions could time out.
+    await fillTopics(target)
     const [uploadId, handles] = await Promise.all([
       fillBucket(target),
       fillFileSystem(target),
-      ...[fillStore, fillTopics, fillRegistry, fillVolume].map(fill => fill(target)),
+      ...[fillStore, fillRegistry, fillVolume].map(fill => fill(target)),
     ])
     const routes = await httpRoutesOf(target, uploadId)
     const all = [
@@ -54,6 +57,14 @@ export const servicesSuite: HostileSuite = {
     ]
     return readsFirst(requestsOf(all, broker.pid))
   },
+}
+
+/** The event bus as a reader of what Kafka's producers have compressed. */
+export const hugeRecordsSuite: HostileSuite = {
+  name: 'services with huge records',
+  isLongOnly: true,
+  options: () => ({ settings: SETTINGS }),
+  generate: async broker => hugeRecordRequestsOf({ ports: await portsOf(broker), login: {} }, broker),
 }
 
 /** With SASL and ACLs: the key-value store for its administrator, and all HTTP ports for a stranger. */
@@ -100,8 +111,7 @@ export const securedServicesSuite: HostileSuite = {
       .filter(series => !isPublic(series) && /^(valid|degenerate bodies)$/.test(series.field))
       .map(series => ({ ...series, builders: series.builders.slice(0, 8) }))
     return [
-      ...readsFirst(requestsOf(ofAdmin, broker.pid))
-        .map(request => ({ ...request, prepare })),
+      ...readsFirst(requestsOf(ofAdmin, broker.pid)).map(request => ({ ...request, prepare })),
       // Wrong passwords come last, because they throttle the address.
       ...[
         ...joinedRequestsOf('refused', refused, broker.pid),
@@ -124,6 +134,6 @@ async function portsOf({ logFile }: ProbedBroker): Promise<Target['ports']> {
 /** Orders requests so that the large state lasts as long as possible. */
 function readsFirst(requests: readonly HostileRequest[]): HostileRequest[] {
   const rankOf = ({ name }: HostileRequest) =>
-    /GET|HEAD|READ|\/range/i.test(name) ? 0 : /delete|remove/i.test(name) ? 2 : 1
+    /GET|HEAD|READ|\/[Rr]ange/.test(name) ? 0 : /delete|remove/i.test(name) ? 2 : 1
   return requests.toSorted((a, b) => rankOf(a) - rankOf(b))
 }

@@ -20,6 +20,8 @@ export interface HostileSuite {
   readonly name: string
   /** The size of the cluster, which only the long form starts. Default: a single broker. */
   readonly nodes?: number
+  /** Whether each of its requests takes too long for the sample. */
+  readonly isLongOnly?: boolean
   /** Returns the options of a node. The first has the index 0. */
   options(index: number): BrokerOptions | Promise<BrokerOptions>
   /**

@@ -1,6 +1,7 @@
 /**
- * Turns the variants of a route's fields into few `HostileRequest`s. There are about 100,000 variants, and a
- * flood takes a second. So each variant is sent alone, and the floods consist of those that have cost most.
+ * Turns the variants of a route's fields into few `HostileRequest`s. There are tens of thousands of variants,
+ * and a flood takes a second. So each variant is sent alone, and the floods consist of those that have cost
+ * most.
  */
 import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -40,7 +41,10 @@ export function series(route: string, field: string, builders: Series['builders'
 export function requestsOf(all: readonly Series[], brokerPid: number): HostileRequest[] {
   const isForParser = ({ route, field }: Series) =>
     !route.startsWith('nbd') && /^(degenerate bodies|an unknown field|declared sizes)$/.test(field)
-  const byRoute = Map.groupBy(all.filter(series => !isForParser(series)), ({ route }) => route)
+  const byRoute = Map.groupBy(
+    all.filter(series => !isForParser(series)),
+    ({ route }) => route,
+  )
   return [
     ...Array.from(byRoute, ([route, group]) => requestOf(route, group, brokerPid)),
     ...joinedRequestsOf('bodies', all.filter(isForParser), brokerPid),
@@ -52,7 +56,9 @@ export function joinedRequestsOf(kind: string, all: readonly Series[], brokerPid
   const requests: HostileRequest[] = []
   for (const ofPort of Map.groupBy(all, ({ route }) => route.split(' ')[0]).values())
     while (ofPort.length > 0)
-      requests.push(requestOf(`${ofPort[0]!.route} and following: ${kind}`, ofPort.splice(0, JOINED_SERIES), brokerPid))
+      requests.push(
+        requestOf(`${ofPort[0]!.route} and following: ${kind}`, ofPort.splice(0, JOINED_SERIES), brokerPid),
+      )
   return requests
 }
 

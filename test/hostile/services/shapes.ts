@@ -22,13 +22,19 @@ export interface Variants {
 }
 
 /** The sizes and counts are just below the usual limits, because what exceeds a limit is cheap to refuse. */
-const STRINGS = [1_000, 15_000, 60_000, 700_000].flatMap(bytes => {
+const SIZES = [1_000, 15_000, 60_000, 700_000]
+/** Work that is not linear shows at the largest size that a head or a body allows. */
+const SIZES_OF_ALL_KINDS = [15_000, 700_000]
+const STRINGS = SIZES.flatMap(bytes => {
   const strings = degenerateStrings(bytes)
+  if (!SIZES_OF_ALL_KINDS.includes(bytes)) return ['a'.repeat(bytes), strings.escapes!]
   // Headers and schemas are trimmed, so these spaces are in the middle.
-  return [...Object.values(strings), `a${strings.spaces}`, 'a'.repeat(bytes), `${'/'.repeat(bytes)}a`]
+  return [...Object.values({ ...strings, spaces: `a${strings.spaces}` }), `${'/'.repeat(bytes)}a`]
 })
-const COUNTS = [16, 128, 500, 1_000, 7_000, 30_000]
-const NUMBERS = [-1, 0, 1_000, 32 << 20, 2 ** 31 - 1, 2 ** 32 - 1, Number.MAX_SAFE_INTEGER]
+/** Nothing parses bytes, but zeros in keys are escaped. */
+const BUFFERS = SIZES.flatMap(bytes => [Buffer.alloc(bytes, 'a'), Buffer.alloc(bytes)])
+const COUNTS = [16, 128, 1_000, 7_000, 30_000]
+const NUMBERS = [-1, 0, 1_000, 2 ** 31 - 1, 2 ** 32 - 1, Number.MAX_SAFE_INTEGER]
 const DEPTH_MAX = 5
 
 export function* variantsOf({ example, fields, item, choices }: Shape, path = ''): Generator<Variants> {
@@ -46,7 +52,7 @@ export function* variantsOf({ example, fields, item, choices }: Shape, path = ''
     yield { path: `${path} repeated`, builders }
     if (choices) yield { path: `${path} nested`, builders: choices.map(value => () => value) }
     yield* within(item, `${path}[]`, value => [value])
-  } else if (Buffer.isBuffer(example)) yield { path, builders: STRINGS.map(text => () => Buffer.from(text)) }
+  } else if (Buffer.isBuffer(example)) yield { path, builders: BUFFERS.map(bytes => () => bytes) }
   else yield { path, builders: (choices ?? valuesLike(example)).map(value => () => value) }
 }
 

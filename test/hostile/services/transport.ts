@@ -14,6 +14,8 @@ export interface HttpMessage {
   readonly body: Buffer
 }
 
+/** The rest of a streamed response costs the same as this part. */
+const READ_BYTES_MAX = 1 << 20
 const HTTP1_HEAD_BYTES_MAX = 16 << 10
 const HTTP2_HEAD_BYTES_MAX = 63 << 10
 
@@ -38,7 +40,7 @@ export function overHttp(port: number, message: HttpMessage): Send | undefined {
       socket.once('data', response => {
         const text = response.toString('latin1', 0, 700)
         if (text.startsWith('HTTP/1.1 500')) reject(new Error(`status 500: ${text.split('\r\n\r\n')[1]}`))
-        if (reads) return
+        if (reads) return void socket.on('data', () => socket.bytesRead > READ_BYTES_MAX && socket.destroy())
         socket.pause()
         resolve()
       })
@@ -48,9 +50,9 @@ export function overHttp(port: number, message: HttpMessage): Send | undefined {
 export function overHttp2(port: number, { method, url, headers, body }: HttpMessage): Send {
   return (signal, reads) =>
     new Promise(resolve => {
-      const createConnection = () => openSocket(port, signal)
+      const socket = openSocket(port, signal)
       const session = connectHttp2('http://localhost', {
-        createConnection,
+        createConnection: () => socket,
         maxSendHeaderBlockLength: 1 << 20,
       })
       session.on('error', () => {})
@@ -59,7 +61,10 @@ export function overHttp2(port: number, { method, url, headers, body }: HttpMess
         .on('error', () => {})
         .on('close', resolve)
         .end(body)
-      if (reads) stream.resume().on('end', () => session.destroy())
+      if (reads)
+        stream
+          .on('data', () => socket.bytesRead > READ_BYTES_MAX && session.destroy())
+          .on('end', () => session.destroy())
       else stream.on('response', () => resolve())
     })
 }
@@ -79,5 +84,10 @@ export function overTcp(port: number, bytes: Buffer, ignoredBytes = 0): Send {
 }
 
 function openSocket(port: number, signal: AbortSignal) {
-  return connect({ host: '127.0.0.1', port, signal, noDelay: true }).on('error', () => {})
+  const socket = connect({ host: '127.0.0.1', port, noDelay: true }).on('error', () => {})
+  // The option `signal` would create an error with a stack for each socket.
+  const close = () => socket.destroy()
+  if (signal.aborted) close()
+  signal.addEventListener('abort', close)
+  return socket.on('close', () => signal.removeEventListener('abort', close))
 }
