@@ -6,35 +6,83 @@
  * - Only the response is refused. The command has been applied, as when etcd cannot send a response.
  */
 import { KvError } from '../errors.ts'
-import { SortTarget } from '../messages.ts'
 import { type Span, spanOf } from '../mvcc/keys.ts'
-import { type RangePart, sizeOf } from '../mvcc/range.ts'
+import { type RangeSource, sizeOf } from '../mvcc/range.ts'
 import { overlaps } from '../mvcc/spans.ts'
 import type { DeferredRead } from '../mvcc/transaction.ts'
 
 /** How often a key is read for free. A client may well count a range, read it and delete it. */
 const FREE_READS = 3
 const REPEATED_BYTES_MAX = 64 << 20
-/** The cost of a key that is scanned, whether or not it is returned. */
-const SCANNED_KEY_BYTES = 300
+/** The cost of a key that a count visits. */
+const COUNTED_KEY_BYTES = 300
+/** A count by the index visits about this many keys at the ends of its range. */
+const INDEXED_COUNT_KEYS = 256
 
-/** Tries the repeated reads, and throws as soon as all but the largest of them exceed the budget. */
-export async function checkRepeatedReads(
-  reads: readonly DeferredRead[],
-  partsOf: (read: DeferredRead) => AsyncIterable<RangePart>,
-): Promise<void> {
-  const repeated = repeatedAmong(reads)
-  if (repeated.length < 2) return
-  let [total, largest] = [0, 0]
-  for (const read of repeated) {
-    let bytes = 0
-    for await (const { kvs, count = 0 } of partsOf(read)) {
-      for (const version of kvs) bytes += sizeOf(version)
-      if (scansAllKeys(read)) bytes = Math.max(bytes, count * SCANNED_KEY_BYTES)
-      largest = Math.max(largest, bytes)
-      if (total + bytes - largest > REPEATED_BYTES_MAX) throw new KvError('TOO_MANY_REPEATED_READS')
+/** Gets the size of what a read visits, whether or not it returns that. It may throw. */
+export type ReadMeter = (bytes: number) => void
+
+/** The budget of one response. A read that runs again counts only once. */
+export class RepeatedReads {
+  readonly reads: readonly DeferredRead[]
+  readonly #bytesByOperation: Map<number, number>
+  #totalBytes = 0
+  #largestBytes = 0
+
+  constructor(all: readonly DeferredRead[]) {
+    const repeated = repeatedAmong(all)
+    this.reads = repeated.length < 2 ? [] : repeated
+    this.#bytesByOperation = new Map(this.reads.map(({ operation }) => [operation, 0]))
+  }
+
+  /** The meter throws as soon as all but the largest of the repeated reads exceed the budget. */
+  meterOf({ operation }: DeferredRead): ReadMeter | undefined {
+    const earlierBytes = this.#bytesByOperation.get(operation)
+    if (earlierBytes === undefined) return undefined
+    this.#totalBytes -= earlierBytes
+    this.#bytesByOperation.set(operation, 0)
+    return bytes => {
+      const ownBytes = this.#bytesByOperation.get(operation)! + bytes
+      this.#bytesByOperation.set(operation, ownBytes)
+      this.#totalBytes += bytes
+      this.#largestBytes = Math.max(this.#largestBytes, ownBytes)
+      if (this.#totalBytes - this.#largestBytes > REPEATED_BYTES_MAX)
+        throw new KvError('TOO_MANY_REPEATED_READS')
     }
-    total += bytes
+  }
+}
+
+/**
+ * Returns a source that reports its work. After `changes` of the transaction, a count cannot use the index.
+ */
+export function meteredSource(
+  source: RangeSource,
+  changes: number,
+  meter: ReadMeter | undefined,
+): RangeSource {
+  if (!meter) return source
+  const { view } = source
+  return {
+    ...source,
+    view: {
+      count: (...wanted) => view.count(...wanted),
+      async get(key) {
+        const version = await view.get(key)
+        if (version) meter(sizeOf(version))
+        return version
+      },
+      async *scan(...wanted) {
+        for await (const versions of view.scan(...wanted)) {
+          meter(versions.reduce((sum, version) => sum + sizeOf(version), 0))
+          yield versions
+        }
+      },
+    },
+    async count(span) {
+      const count = await source.count(span)
+      meter(COUNTED_KEY_BYTES * (changes > 0 ? count : Math.min(count, INDEXED_COUNT_KEYS)))
+      return count
+    },
   }
 }
 
@@ -49,11 +97,4 @@ function repeatedAmong(reads: readonly DeferredRead[]): DeferredRead[] {
     else repeated.push(read)
   }
   return repeated
-}
-
-/** A filter, a sort and a count after the transaction's own changes may visit far more than they return. */
-function scansAllKeys({ range, changes }: DeferredRead): boolean {
-  const { sortTarget, minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = range!
-  const isFiltered = Boolean(minModRevision || maxModRevision || minCreateRevision || maxCreateRevision)
-  return isFiltered || sortTarget !== SortTarget.KEY || changes > 0
 }

@@ -1,10 +1,12 @@
 /**
  * @module-tag system
  */
+
 import { expect, test } from 'vitest'
 import { allOf, keyOf, MemoryStore } from '../../../test/support/memory-store.ts'
+import { encodeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { StreamedMessage } from '../../protocol/protobuf/streamed-message.ts'
-import { SortOrder, SortTarget } from '../messages.ts'
+import { SortOrder, SortTarget, TxnRequest } from '../messages.ts'
 import type { RangePart } from '../mvcc/range.ts'
 
 const MEGABYTE = Buffer.alloc(1 << 20, 'x')
@@ -129,4 +131,19 @@ test('distinct ranges, and one large range among small ones, may exceed the budg
     const { responses } = await memory.transact({ success: ranges.map(range => ({ range })) })
     expect(responses!.flatMap(({ range }) => range!.kvs ?? []).length).toBe(70)
   }
+})
+
+test('repeated scans count the values that they read and do not return', async () => {
+  const memory = await openLarge(4)
+  const success = Array(40).fill({ range: { ...allOf(), keysOnly: true } })
+  await expect(memory.transact({ success }).then(() => true)).rejects.toThrow('larger than max')
+})
+
+test('a transaction may count a range in each operation, but not in thousands of nested ones', async () => {
+  const memory = await MemoryStore.open()
+  await memory.fill(600)
+  const counts = (length: number) => Array(length).fill({ range: { ...allOf(), countOnly: true } })
+  expect((await memory.transact({ success: counts(128) })).responses).toHaveLength(128)
+  const success = Array(30).fill({ txn: encodeMessage(TxnRequest, { success: counts(80) }) })
+  await expect(memory.transact({ success }).then(() => true)).rejects.toThrow('larger than max')
 })

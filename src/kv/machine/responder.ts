@@ -39,7 +39,7 @@ import { type EngineReader, viewAt } from '../mvcc/view.ts'
 import type { Machine, Outcome } from './machine.ts'
 import type { MachineSnapshot } from './machine-snapshot.ts'
 import type { State } from './machine-state.ts'
-import { checkRepeatedReads } from './repeated-reads.ts'
+import { meteredSource, type ReadMeter, RepeatedReads } from './repeated-reads.ts'
 import { requireOwned } from './shard-commands.ts'
 
 export type Header = EncodableMessage<typeof ResponseHeader>
@@ -52,7 +52,8 @@ export type OperationKind = keyof typeof responseFields
 export type OperationResponse<Kind extends OperationKind> = AnyMessage<(typeof responseFields)[Kind]>
 
 /** Yields the parts of a range, as it was after some changes of the revision that follows the wanted one. */
-export type Read = (request: RangeRequest, changes?: number) => AsyncIterable<RangePart>
+export type Read = (request: RangeRequest, changes?: number, meter?: ReadMeter) => AsyncIterable<RangePart>
+type ReadDeferred = (deferred: DeferredRead) => AsyncIterable<RangePart>
 export type Parts = () => AsyncIterable<MessagePart<ProtobufFields>>
 
 /** The response to a transaction, with the reads whose results it lacks. */
@@ -74,15 +75,17 @@ export abstract class OutcomeResponder {
     if (reads.length === 0) return txn
     // A streamed response may wait long for its client. Encoded, it takes no more memory than the request.
     const encoded = encodeMessage(Incomplete, { txn, reads })
-    let streamedRead: Read
+    let repeated: RepeatedReads | undefined = new RepeatedReads(reads)
+    let readDeferred!: ReadDeferred
     const response = await this.complete(TxnResponse, outcome, read => {
-      streamedRead = read
-      return completing(encoded, read)
+      readDeferred = deferred => read(deferred.range!, deferred.changes, repeated?.meterOf(deferred))
+      return completing(encoded, readDeferred)
     })
     if (!(response instanceof StreamedMessage)) return response
     try {
-      // Once a response in JSON has begun, it cannot carry an error.
-      await checkRepeatedReads(reads, ({ range, changes }) => streamedRead(range!, changes))
+      // Once a response in JSON has begun, it cannot carry an error. So the repeated reads are tried first.
+      for (const deferred of repeated.reads) for await (const _ of readDeferred(deferred));
+      repeated = undefined
       return response
     } catch (error) {
       response.release()
@@ -195,7 +198,7 @@ export class Responder extends OutcomeResponder {
   #readerOf(engine: EngineReader, snapshot: MachineSnapshot, state: State): Read {
     const { counter, readScheduler } = this.#machine
     const sorting = this.#sorting
-    return async function* (request, changes = 0) {
+    return async function* (request, changes = 0, meter) {
       const revision = request.revision > 0 ? request.revision : state.revision
       const whole = viewAt(revision, snapshot, state, changes)
       const view = viewAt(revision, engine, state, changes)
@@ -207,7 +210,7 @@ export class Responder extends OutcomeResponder {
         count: (span: Span) =>
           changes > 0 ? view.count(span) : counter.count(span, whole, revision, snapshot.generation),
       }
-      for await (const part of readRange(source, request)) {
+      for await (const part of readRange(meteredSource(source, changes, meter), request)) {
         await readScheduler.encode(part.kvs.reduce((bytes, one) => bytes + sizeOf(one), 0))
         yield part
       }
@@ -227,7 +230,7 @@ export function partsOf(kind: OperationKind, known: object, read: () => AsyncIte
 }
 
 /** Returns the parts of an `Incomplete` response. It is decoded when it is first read. */
-function completing(encoded: Buffer, read: Read): Parts {
+function completing(encoded: Buffer, read: ReadDeferred): Parts {
   let parts: Parts | undefined
   return () => {
     if (parts) return parts()
@@ -238,17 +241,17 @@ function completing(encoded: Buffer, read: Read): Parts {
 }
 
 /** Returns the parts of the response to a transaction, with the results of its deferred reads. */
-function txnPartsOf(response: TxnResponse, reads: readonly DeferredRead[], read: Read): Parts {
+function txnPartsOf(response: TxnResponse, reads: readonly DeferredRead[], read: ReadDeferred): Parts {
   const deferred = new Map(reads.map(one => [one.operation, one]))
   let operation = 0
   const partOf = (response: ResponseOp): MessagePart<ProtobufFields> => {
-    const { range, changes } = deferred.get(operation++) ?? {}
+    const pending = deferred.get(operation++)
     const kind = (Object.keys(ResponseOp) as (keyof ResponseOp)[]).find(name => response[name])
     if (kind === 'txn') return nest(kind, all(decodeStored(TxnResponse, Buffer.from(response.txn!))))
-    if (!kind || !range) return { responses: [response] }
+    if (!kind || !pending) return { responses: [response] }
     return nest(
       kind,
-      partsOf(kind, { ...response[kind] }, () => read(range, changes)),
+      partsOf(kind, { ...response[kind] }, () => read(pending)),
     )
   }
   const all = ({ responses = [], ...rest }: TxnResponse) => listOf([rest, ...responses.map(partOf)])

@@ -15,7 +15,7 @@ import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { restoreSnapshot } from '../backup/restore-snapshot.ts'
 import { SnapshotReader } from '../backup/snapshot-reader.ts'
 import { sendSnapshot } from '../backup/store-moment.ts'
-import { PutRequest, RequestOp } from '../messages.ts'
+import { PutRequest, RangeRequest, RequestOp } from '../messages.ts'
 import { ALL_KEYS } from '../mvcc/spans.ts'
 import type { KvStore } from '../server/kv-store.ts'
 
@@ -261,3 +261,11 @@ test('with loggerhead.kv.regions=auto, small regions that are quiet merge by the
     },
     { 'loggerhead.kv.regions': 'auto' },
   ))
+
+test('repeated scans across regions have a budget, although their filter returns no keys', () =>
+  playSplit(async store => {
+    for (const key of ['a', 'h', 'q']) await store.put({ key: b(key), value: Buffer.alloc(400_000) })
+    const range = completeMessage(RangeRequest, { ...ALL, minModRevision: 1e9 })
+    const success = Array(70).fill(completeMessage(RequestOp, { range }))
+    await expect(store.transact({ success }).then(() => true)).rejects.toThrow('larger than max')
+  }))

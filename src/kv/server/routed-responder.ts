@@ -4,12 +4,14 @@
  * A streamed response keeps no snapshot: it reads its revision again for each part. So it fails if that
  * revision is compacted while its client reads for more than some seconds.
  */
+
 import { type Clock, nextTurn } from '../../base/clock.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import type { ProtobufFields } from '../../protocol/protobuf/protobuf-message.ts'
 import { type AnyMessage, collect, StreamedMessage } from '../../protocol/protobuf/streamed-message.ts'
 import { isKvError, KvError } from '../errors.ts'
 import type { Outcome } from '../machine/machine.ts'
+import { meteredSource } from '../machine/repeated-reads.ts'
 import {
   type HeaderOf,
   OutcomeResponder,
@@ -113,10 +115,11 @@ export class RoutedResponder extends OutcomeResponder {
     const { router } = this.#regions
     const shared = { sorting: this.#sorting, pause: (entries: number) => this.#pause(entries) }
     let bytes = 0
-    return async function* (request, ownChanges = 0) {
+    return async function* (request, ownChanges = 0, meter) {
       const keysOnly = request.keysOnly && request.sortTarget === 0
       const view = new RoutedView(router, { revision: request.revision, ownChanges, keysOnly })
-      for await (const part of readRange({ ...shared, view, count: span => view.count(span) }, request)) {
+      const source = meteredSource({ ...shared, view, count: span => view.count(span) }, ownChanges, meter)
+      for await (const part of readRange(source, request)) {
         for (const version of part.kvs) bytes += sizeOf(version)
         if (bytes > bytesMax) throw IS_LARGE
         yield part
