@@ -13,6 +13,7 @@
  * their start: the broker stops accepting connections, answers the requests in progress, syncs all files, and
  * releases the locks.
  */
+
 import { BufferPool } from '../base/buffer-pool.ts'
 import { nextTurn, TurnBudget } from '../base/clock.ts'
 import type { Logger } from '../base/logger.ts'
@@ -82,6 +83,7 @@ import { askController } from './requests/forward.ts'
 import { serveAsBroker, serveOtherBrokers } from './requests/forwarded-request.ts'
 import { LimitHits } from './requests/limit-hits.ts'
 import { RequestResources } from './requests/request-resources.ts'
+import { RequestScheduler } from './requests/request-scheduler.ts'
 import { INTERNAL_PRINCIPAL } from './requests/sender.ts'
 import { TopicEncoder } from './requests/topic-encoder.ts'
 import { LazyServiceClients } from './service-clients/lazy-service-clients.ts'
@@ -454,7 +456,11 @@ function contextOf(
   for (const written of [settings.shared, settings.own]) ignored.warnOfBroker(written)
   const sessionsMax = config.value('max.incremental.fetch.session.cache.slots')
   const turnBudget = new TurnBudget(clock)
-  const responses = new ResponseMemory(config.value('loggerhead.response.memory.bytes'))
+  const scheduler = new RequestScheduler(clock)
+  const clientMemory = (share: number) => {
+    const responses = new ResponseMemory(Math.ceil(share * config.value('loggerhead.response.memory.bytes')))
+    return { responses, resources: new RequestResources(scheduler, responses) }
+  }
   const context: BrokerContext = {
     config,
     settings,
@@ -483,8 +489,8 @@ function contextOf(
     random,
     logger,
     limitHits,
-    responses,
-    resources: new RequestResources(clock, responses),
+    ...clientMemory(1),
+    serviceMemory: clientMemory(1 / 2),
     throttle: openThrottle(start, cluster.metadata.clientQuotas, () => housekeeping.space.throttleMs),
     remote: undefined,
     interceptor: undefined,
@@ -518,6 +524,7 @@ async function listen(start: Start, { pool }: OpenStorage, context: BrokerContex
     throttle: context.throttle,
     responses: context.responses,
     resources: context.resources,
+    serviceMemory: context.serviceMemory,
     logins,
     network,
     certificates: start.certificates.byListener,

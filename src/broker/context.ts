@@ -97,6 +97,8 @@ export interface BrokerContext {
   readonly traces: AppendTraces
   readonly responses: ResponseMemory
   readonly resources: RequestResources
+  /** Takes the place of the two above for the clients of services; see `memoryOf`. */
+  readonly serviceMemory: ClientMemory
   /** Undefined until tiered storage is loaded. */
   remote: RemoteStorage | undefined
   /** An object that can answer requests in place of their handlers. Tests use it to inject errors. */
@@ -105,6 +107,8 @@ export interface BrokerContext {
   /** Records that fetches skip. An embedded broker has them, for the consumers that outlive a reset. */
   gaps: { skip(partition: Partition, fetchOffset: number): number } | undefined
 }
+
+export type ClientMemory = Pick<BrokerContext, 'responses' | 'resources'>
 
 /** The parts of tiered storage that handlers, metrics and views use. */
 export interface RemoteStorage {

@@ -2,6 +2,7 @@ import { nodeClock } from '../../src/base/node/node-clock.ts'
 import { ResponseMemory } from '../../src/broker/connections/response-memory.ts'
 import type { BrokerContext } from '../../src/broker/context.ts'
 import { RequestResources } from '../../src/broker/requests/request-resources.ts'
+import { RequestScheduler } from '../../src/broker/requests/request-scheduler.ts'
 import type { Config } from '../../src/broker/settings/load.ts'
 
 /** Returns the part of a broker that a dispatcher needs by itself: no topics, no access rules. */
@@ -10,7 +11,7 @@ export function bareContext(config: Config): BrokerContext {
     apis: [],
     config,
     clock: nodeClock,
-    resources: new RequestResources(nodeClock, new ResponseMemory(128 << 20)),
+    resources: new RequestResources(new RequestScheduler(nodeClock), new ResponseMemory(128 << 20)),
     internalTopics: { find: () => undefined },
     throttle: { countsTime: false },
     cluster: { metadata: { storeAccess: { isEnabled: false } } },

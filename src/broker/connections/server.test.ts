@@ -89,6 +89,10 @@ describe('connections', () => {
     const descriptors = new Descriptors({ max: 100, reserve: 16, filesMax: 20, unopenedFiles: () => 20 })
     const logger = { ...silentLogger, limited: (_cause: string, fields: LogFields) => lines.push(fields) }
     const limiter = new ConnectionLimiter({ settings: config, clock, logger, limitHits, descriptors })
+    const clientMemory = () => ({
+      resources: bareContext(config).resources,
+      responses: new ResponseMemory(128 << 20),
+    })
     const server = new Server({
       config,
       network: door,
@@ -97,8 +101,8 @@ describe('connections', () => {
       onBroken: error => broken.push(error),
       pool: new BufferPool(),
       throttle: { connected },
-      resources: bareContext(config).resources,
-      responses: new ResponseMemory(128 << 20),
+      ...clientMemory(),
+      serviceMemory: clientMemory(),
       limitHits,
       limiter,
       clock,

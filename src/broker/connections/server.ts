@@ -5,6 +5,7 @@
  * its address (`connection_creation_rate`) is closed after a delay, so that the client gains nothing by
  * reconnecting immediately.
  */
+
 import { InvariantError } from '../../base/assert.ts'
 import type { BufferPool } from '../../base/buffer-pool.ts'
 import { type Clock, waitAtMost } from '../../base/clock.ts'
@@ -17,6 +18,7 @@ import type { Address, Connection, ConnectionEvents, Listener, Network } from '.
 import { ReceivedBytes } from '../../base/received-bytes.ts'
 import type { UserIdentity } from '../../security/credentials.ts'
 import type { ListenerTls } from '../certificates/listener-tls.ts'
+import type { ClientMemory } from '../context.ts'
 import type { Logins } from '../logins/logins.ts'
 import type { Throttle } from '../quotas/throttle.ts'
 import type { Dispatcher } from '../requests/dispatch.ts'
@@ -63,20 +65,39 @@ export interface ServerOptions {
   throttle: Pick<Throttle, 'connected'>
   responses: ResponseMemory
   resources: RequestResources
+  serviceMemory: ClientMemory
   limitHits: LimitHits
   limiter: ConnectionLimiter
   /** Called if an assertion fails, after the server has closed all connections and stopped listening. */
   onBroken: (error: InvariantError) => void
 }
 
+/** The connections that share memory: those of the listeners, or those of services. */
+interface ConnectionGroup extends ClientMemory {
+  readonly requests: RequestMemory
+  readonly open: Set<ClientConnection>
+  readonly evictor: SlowReaderEvictor
+  /** The open connections, and the closed ones whose requests still run. */
+  unsettledCount: number
+}
+
+function connectionGroup(
+  clock: Clock,
+  requests: RequestMemory,
+  { responses, resources }: ClientMemory,
+): ConnectionGroup {
+  const open = new Set<ClientConnection>()
+  const evictor = new SlowReaderEvictor(clock, responses, open)
+  return { requests, responses, resources, open, evictor, unsettledCount: 0 }
+}
+
 /** Manages all listeners and connections of the broker. */
 export class Server {
   readonly #options: ServerOptions
   readonly memory: RequestMemory
-  /** Takes the place of `memory` for the clients of services, so that they pause no other connection. */
-  readonly #serviceMemory: RequestMemory
+  readonly #ofListeners: ConnectionGroup
+  readonly #ofServices: ConnectionGroup
   readonly #loginMemory = new RequestMemory(LOGIN_MEMORY_BYTES)
-  readonly #evictor: SlowReaderEvictor
   readonly #received: ReceivedBytes
   readonly #connections = new Set<ClientConnection>()
   /** The last closed connections that were sent an error. A client that fails is often gone soon. */
@@ -85,8 +106,6 @@ export class Server {
   readonly #ports: number[] = []
   /** Connections that exceed a quota, and are closed after a delay. */
   readonly #held = new Set<Connection>()
-  /** The open connections, and the closed ones whose requests still run. */
-  #unsettledCount = 0
   #isClosing = false
   #whenEmpty: (() => void) | undefined
   readonly #connectionLimits: ConnectionLimits
@@ -96,10 +115,14 @@ export class Server {
     this.#options = options
     this.#connectionLimits = connectionLimitsOf(options.config)
     this.failedConnections = new Ring(FAILED_CONNECTIONS_MAX, options.clock)
-    this.#evictor = new SlowReaderEvictor(options.clock, options.responses, this.#connections)
     this.#received = new ReceivedBytes(options.pool)
     this.memory = new RequestMemory(options.config.value('loggerhead.request.memory.bytes'))
-    this.#serviceMemory = new RequestMemory(this.memory.bytesMax / 2)
+    this.#ofListeners = connectionGroup(options.clock, this.memory, options)
+    this.#ofServices = connectionGroup(
+      options.clock,
+      new RequestMemory(this.memory.bytesMax / 2),
+      options.serviceMemory,
+    )
   }
 
   /** The certificates of the listeners with TLS, by their names. */
@@ -175,7 +198,8 @@ export class Server {
    */
   async close(deadlineMs: number): Promise<void> {
     this.#isClosing = true
-    this.#evictor.close()
+    this.#ofListeners.evictor.close()
+    this.#ofServices.evictor.close()
     await Promise.all(this.#listeners.map(listener => listener.close()))
     for (const connection of this.#held) connection.destroy()
     for (const connection of this.#connections) connection.end()
@@ -254,7 +278,9 @@ export class Server {
     connection: Connection,
     own: Pick<ConnectionOptions, 'gate' | 'waitMsOf' | 'listenerName' | 'advertised' | 'onSettled'>,
   ): ClientConnection {
-    const { dispatcher, pool, clock, logger, responses, limitHits } = this.#options
+    const { dispatcher, pool, clock, logger, limitHits } = this.#options
+    const group = own.listenerName === SERVICE_LISTENER ? this.#ofServices : this.#ofListeners
+    const { responses, resources } = group
     const client = new ClientConnection({
       connection,
       dispatcher: own.gate ?? dispatcher,
@@ -263,9 +289,9 @@ export class Server {
       pool,
       clock,
       logger,
-      memory: own.listenerName === SERVICE_LISTENER ? this.#serviceMemory : this.memory,
+      memory: group.requests,
       loginMemory: this.#loginMemory,
-      scheduler: this.#options.resources.scheduler,
+      scheduler: resources.scheduler,
       responses,
       counters: this.counters,
       limitHits,
@@ -273,16 +299,20 @@ export class Server {
       limits: this.#connectionLimits,
       listenerName: own.listenerName,
       advertised: own.advertised,
-      onClosed: () => this.#forget(client),
+      onClosed: () => {
+        group.open.delete(client)
+        this.#forget(client)
+      },
       onSettled: () => {
         own.onSettled()
-        this.#options.resources.setConnectionCount(--this.#unsettledCount)
+        resources.setConnectionCount(--group.unsettledCount)
       },
       onBroken: error => this.#halt(error),
     })
     this.counters.accepted++
     this.#connections.add(client)
-    this.#options.resources.setConnectionCount(++this.#unsettledCount)
+    group.open.add(client)
+    resources.setConnectionCount(++group.unsettledCount)
     return client
   }
 

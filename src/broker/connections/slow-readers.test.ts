@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { isPromise } from '../../base/built-ins.ts'
 import { RequestResources } from '../requests/request-resources.ts'
+import { RequestScheduler } from '../requests/request-scheduler.ts'
 import { ResponseMemory } from './response-memory.ts'
 import { SlowReaderEvictor } from './slow-readers.ts'
 
@@ -33,7 +34,7 @@ function withUnread(...mebibytes: number[]) {
 
 test('large requests and fetches wait until a client that reads nothing is closed', async () => {
   const { clock, memory, readers, closed } = withUnread(60, 50)
-  const { serving } = new RequestResources(clock, memory)
+  const { serving } = new RequestResources(new RequestScheduler(clock), memory)
   serving.wait('flow', MIB, () => {})
   const reservation = memory.reserve(MIB, () => true)
   expect([serving.waitingCount, isPromise(reservation)]).toEqual([1, true])

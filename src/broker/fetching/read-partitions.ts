@@ -9,6 +9,7 @@
  * Hot path: a consumer at the end of thousands of logs reads all of them for each request. So a partition
  * that needs no file costs no promise, and its result is not built by spreading objects.
  */
+
 import type { BufferRef } from '../../base/buffer-pool.ts'
 import { isPromise } from '../../base/built-ins.ts'
 import { IsolationLevel, type Partition } from '../../cluster/partitions/partition.ts'
@@ -21,6 +22,7 @@ import { Operation } from '../../security/acl.ts'
 import type { BrokerContext, RequestContext } from '../context.ts'
 import { requireTopicIdRight, requireTopicRight } from '../requests/access.ts'
 import { currentLeaderOf } from '../requests/current-leader.ts'
+import { memoryOf } from '../requests/request-resources.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 import type { SessionPartition } from './fetch-sessions.ts'
 import { readIsolated } from './read-committed.ts'
@@ -74,7 +76,7 @@ export async function readPartitions(
     limit,
     partitions.reduce((sum, wanted) => sum + bytesMaxOf(wanted), 0),
   )
-  const reserving = context.broker.responses.reserve(wantedBytes, () =>
+  const reserving = memoryOf(context).responses.reserve(wantedBytes, () =>
     partitions.every(wanted => needsNoFile(wanted, context)),
   )
   const room = isPromise(reserving) ? await reserving : reserving

@@ -31,6 +31,7 @@ import { waitForAppend } from '../fetching/waiting-fetches.ts'
 import { requireFewPartitions } from '../partition-count.ts'
 import { endpointsOf } from '../requests/current-leader.ts'
 import { handler } from '../requests/handler.ts'
+import { memoryOf } from '../requests/request-resources.ts'
 import { flowOf } from '../requests/request-scheduler.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
@@ -68,7 +69,8 @@ export const fetch = handler(Fetch, {
 })
 
 async function fetchAll(plan: FetchPlan, request: Request, context: RequestContext): Promise<Fetched[]> {
-  const { clock, settings, resources } = context.broker
+  const { clock, settings } = context.broker
+  const { resources } = memoryOf(context)
   const arrivedAt = clock.mono()
   let isClosing = false
   const bytesMax = context.broker.throttle.fetchBytesMax(context)
@@ -108,9 +110,9 @@ function isUrgent({ result, pending }: Fetched): boolean {
   return (result.errorCode !== 0 && !pending) || result.preferredReadReplica !== undefined
 }
 
-function releaseAll(fetched: readonly Fetched[], { broker }: RequestContext): void {
+function releaseAll(fetched: readonly Fetched[], context: RequestContext): void {
   for (const { refs } of fetched) for (const ref of refs) ref.release()
-  broker.responses.add(-bytesOf(fetched))
+  memoryOf(context).responses.add(-bytesOf(fetched))
 }
 
 /**

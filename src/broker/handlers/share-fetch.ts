@@ -4,6 +4,7 @@
  *
  * v2 can ask for an exact number of records (KIP-1206), and can renew locks (KIP-1222).
  */
+
 import { requireValid } from '../../coordinator/groups/heartbeat/request-checks.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ShareFetch } from '../../protocol/messages/share-fetch.ts'
@@ -13,6 +14,7 @@ import { waitForAppend } from '../fetching/waiting-fetches.ts'
 import { offersProtocol } from '../groups/group-access.ts'
 import { requireFewPartitions } from '../partition-count.ts'
 import { handler } from '../requests/handler.ts'
+import { memoryOf } from '../requests/request-resources.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 import {
   acknowledge,
@@ -44,7 +46,7 @@ export const shareFetch = handler(ShareFetch, {
       if (refusal.errorCode === ErrorCode.SHARE_SESSION_LIMIT_REACHED)
         await waitForAppend(
           new Map(),
-          broker.resources.pollWaitMs(!!context.budget, 0, request.maxWaitMs),
+          memoryOf(context).resources.pollWaitMs(!!context.budget, 0, request.maxWaitMs),
           connection,
           broker.clock,
         )

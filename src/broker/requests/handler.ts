@@ -18,7 +18,7 @@ import { forward, serveConfirmed } from './forward.ts'
 import { MeteredRequest } from './metered-request.ts'
 import { validateStrings } from './oversized-strings.ts'
 import { refuseAll, shapeOf } from './refuse-all.ts'
-import { ENTRY_BYTES } from './request-resources.ts'
+import { ENTRY_BYTES, memoryOf } from './request-resources.ts'
 import { findFailed, topicOf } from './response-shape.ts'
 import { ALWAYS_CHECKED, type ApiWithRight, rightOf } from './rights.ts'
 import { wireErrorOf } from './wire-error.ts'
@@ -111,7 +111,7 @@ export function handler<Request extends Fields, Response extends Fields>(
       const entries = reader.elements + (parts.impliedEntries?.(request, context) ?? 0)
       // Strings and bytes are copied out of the frame, and many of them again into the response.
       const requestBytes = entries * ENTRY_BYTES + 2 * (keepsFrame ? reader.textBytes : context.bytes)
-      const isSmall = requestBytes <= context.broker.resources.smallBytesMax
+      const isSmall = requestBytes <= memoryOf(context).resources.smallBytesMax
       if (parts.kind === 'dialog' || (isSmall && parts.kind !== 'query'))
         return serveDecoded(api, parts, request, context)
       return serveMetered(api, parts, { request, requestBytes, reader, position }, context)
@@ -126,7 +126,7 @@ function serveMetered<Request extends Fields, Response extends Fields>(
   context: RequestContext,
 ): Promise<Buffer[] | null> {
   const { reader, position, requestBytes } = received
-  const { polling, serving } = context.broker.resources
+  const { polling, serving } = memoryOf(context).resources
   const decoded = () =>
     (received.request ??= decodeLeading(reader.from(position), api.request, context.version))
   const work = {

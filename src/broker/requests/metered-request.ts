@@ -11,9 +11,11 @@
  * - Later requests of the connection do not overtake it.
  * - A request is refused only for its own cost. The cost of others delays it.
  */
+
 import { KafkaError, LimitError } from '../../protocol/errors.ts'
 import { type BudgetLimits, RequestBudget } from '../../protocol/request-budget.ts'
 import type { RequestContext } from '../context.ts'
+import { memoryOf, type RequestResources } from './request-resources.ts'
 import { flowOf } from './request-scheduler.ts'
 import type { WorkingMemory } from './working-memory.ts'
 
@@ -48,6 +50,7 @@ export interface MeteredWork {
 export class MeteredRequest implements BudgetLimits {
   readonly #work: MeteredWork
   readonly #context: RequestContext
+  readonly #resources: RequestResources
   #takenBytes = 0
   #sliceBeganMs = 0
   #spentMs = 0
@@ -57,16 +60,17 @@ export class MeteredRequest implements BudgetLimits {
   constructor(work: MeteredWork, context: RequestContext) {
     this.#work = work
     this.#context = context
+    this.#resources = memoryOf(context).resources
   }
 
   async serve(): Promise<Buffer[] | null> {
     const { requestBytes, memory } = this.#work
-    const { ref, broker } = this.#context
+    const { ref } = this.#context
     ref?.retain()
     try {
       let response = await (this.#tryTake(requestBytes) ? this.#attempt() : this.#attemptLater(requestBytes))
       if (this.#failure === NO_ROOM)
-        response = await this.#attemptLater(Math.max(requestBytes, broker.resources.responseBytesMax))
+        response = await this.#attemptLater(Math.max(requestBytes, this.#resources.responseBytesMax))
       return this.#failure ? this.#work.refuse(this.#failure) : response
     } finally {
       ref?.release()
@@ -84,13 +88,13 @@ export class MeteredRequest implements BudgetLimits {
       this.#failure ??= new KafkaError('INVALID_REQUEST', message)
       throw this.#failure
     }
-    return broker.resources.scheduler.nextTurn(flowOf(this.#work.api, session)).then(() => {
+    return this.#resources.scheduler.nextTurn(flowOf(this.#work.api, session)).then(() => {
       this.#sliceBeganMs = broker.clock.mono()
     })
   }
 
   requireRoom(bytes: number): void {
-    const { responseBytesMax } = this.#context.broker.resources
+    const { responseBytesMax } = this.#resources
     const limit = 'loggerhead.response.memory.bytes'
     if (bytes > responseBytesMax) {
       const message = `The response needs more than ${responseBytesMax} bytes. Ask for less, or raise ${limit}.`
@@ -100,11 +104,11 @@ export class MeteredRequest implements BudgetLimits {
   }
 
   async #attempt(): Promise<Buffer[] | null> {
-    const { clock, resources } = this.#context.broker
+    const { clock } = this.#context.broker
     const { api, overlaps, requestBytes } = this.#work
     this.#work.decode()
     if (requestBytes > QUICK_DECODE_BYTES && !overlaps)
-      await resources.scheduler.nextTurn(flowOf(api, this.#context.session))
+      await this.#resources.scheduler.nextTurn(flowOf(api, this.#context.session))
     this.#failure = undefined
     this.#sliceBeganMs = clock.mono()
     this.#context.budget = new RequestBudget(this)
@@ -113,7 +117,7 @@ export class MeteredRequest implements BudgetLimits {
       // This also covers a query that lists the broker's state without counting it.
       if (this.#work.isQuery && response) {
         const bytes = response.reduce((sum, { length }) => sum + length, 0)
-        this.requireRoom(Math.min(bytes, resources.responseBytesMax))
+        this.requireRoom(Math.min(bytes, this.#resources.responseBytesMax))
       }
       return response
     } catch (error) {
@@ -123,7 +127,7 @@ export class MeteredRequest implements BudgetLimits {
   }
 
   async #attemptLater(bytes: number): Promise<Buffer[] | null> {
-    const { broker, session } = this.#context
+    const { session } = this.#context
     const { api, memory } = this.#work
     const flow = flowOf(api, session)
     this.#work.forget()
@@ -136,7 +140,7 @@ export class MeteredRequest implements BudgetLimits {
     try {
       if (!(await admitted.promise)) throw new Error(`the connection is closing, so ${api} is not served`)
       this.#takenBytes = bytes
-      await broker.resources.scheduler.nextTurn(flow)
+      await this.#resources.scheduler.nextTurn(flow)
       return this.#attempt()
     } finally {
       stopListening()
@@ -146,10 +150,10 @@ export class MeteredRequest implements BudgetLimits {
 
   /** Makes sure that this request has `bytes` in total. Returns false if it would have to wait for them. */
   #tryTake(bytes: number): boolean {
-    const { broker, session } = this.#context
+    const { session } = this.#context
     // Another broker has counted the request, and might hold memory for which this one's requests wait.
     if (!session.suspend) return true
-    if (bytes <= Math.max(this.#takenBytes, broker.resources.smallBytesMax)) return true
+    if (bytes <= Math.max(this.#takenBytes, this.#resources.smallBytesMax)) return true
     if (!this.#work.memory.tryTake(bytes - this.#takenBytes, bytes)) return false
     this.#takenBytes = bytes
     return true

@@ -1,8 +1,9 @@
 /**
  * The time and the heap that all requests of Kafka's protocol share, and what a request is estimated to need.
  */
-import type { Clock } from '../../base/clock.ts'
-import { RequestScheduler } from './request-scheduler.ts'
+import type { ClientMemory, RequestContext } from '../context.ts'
+import { SERVICE_LISTENER } from '../settings/listeners.ts'
+import type { RequestScheduler } from './request-scheduler.ts'
 import { WorkingMemory } from './working-memory.ts'
 
 /** The heap for one entry of a request, such as a partition, with its promises and its result. */
@@ -34,8 +35,8 @@ export class RequestResources {
   readonly responseBytesMax: number
   #smallBytesMax = SMALL_BYTES_MAX
 
-  constructor(clock: Clock, responses: UnreadResponses) {
-    this.scheduler = new RequestScheduler(clock)
+  constructor(scheduler: RequestScheduler, responses: UnreadResponses) {
+    this.scheduler = scheduler
     this.responseBytesMax = Math.max(responses.bytesMax, RESPONSE_BYTES_MIN)
     const isAllowed = (bytes: number) => bytes <= SMALL_BYTES_MAX || !responses.isOverdrawn
     this.serving = new WorkingMemory(1.5 * this.responseBytesMax, isAllowed)
@@ -61,4 +62,9 @@ export class RequestResources {
     const shareBytes = Math.floor(ALL_SMALL_BYTES / count)
     this.#smallBytesMax = Math.max(SMALL_BYTES_MIN, Math.min(shareBytes, SMALL_BYTES_MAX))
   }
+}
+
+/** The clients of services have their own memory, so that they cannot take what Kafka's clients need. */
+export function memoryOf({ broker, session }: Pick<RequestContext, 'broker' | 'session'>): ClientMemory {
+  return session.listenerName === SERVICE_LISTENER ? broker.serviceMemory : broker
 }

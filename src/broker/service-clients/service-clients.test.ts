@@ -471,15 +471,17 @@ test('a reader and a producer go on with the next leader, without waiting for th
     expect(client.clock.mono() - begin).toBeLessThan(5_000)
   }))
 
-test('a response counts as memory until it has arrived, or until the client closes', () =>
+test('a response counts only towards the memory of services, until it has arrived, or until the client closes', () =>
   play(async cluster => {
     await produce(cluster.client, Array(4).fill('x'.repeat(500_000)))
     slowDown(cluster.simulation, 'broker-1', ['broker-2', 'broker-3'])
-    const { responses } = cluster.brokers.get(2)!.context
+    const { context } = cluster.brokers.get(2)!
+    const { responses } = context.serviceMemory
     for (const closes of [false, true]) {
       const client = await clientOn(cluster, 1)
       const fetched = fetch(client, 0).catch(() => {})
       await cluster.until(() => responses.bytes > 1_000_000)
+      expect(context.responses.bytes).toBe(0)
       await (closes ? client.close() : fetched)
       await cluster.until(() => responses.bytes === 0, 1_000)
     }
@@ -492,7 +494,12 @@ test('a thousand users leave no connection, timer or memory', () =>
       const broker = cluster.brokers.get(nodeId)!
       const requestBytes = await gaugeOf(broker, 'loggerhead_request_bytes_held')
       const hasManyTimers = cluster.hosts.get(nodeId)!.clock.timers > 100
-      return [await connectionsOf(broker), requestBytes, broker.context.responses.bytes, hasManyTimers]
+      return [
+        await connectionsOf(broker),
+        requestBytes,
+        broker.context.serviceMemory.responses.bytes,
+        hasManyTimers,
+      ]
     }
     const before = [await remains(1), await remains(2)]
     const visit = async (_: unknown, index: number) => {

@@ -10,6 +10,7 @@
  *
  * Invariant: a fetch whose session is over acquires nothing.
  */
+
 import { isPromise } from '../../base/built-ins.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { PartitionSlice } from '../../cluster/partitions/remote-reader.ts'
@@ -18,6 +19,7 @@ import type { ShareFetch } from '../../protocol/messages/share-fetch.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
 import type { RequestContext } from '../context.ts'
 import { readIsolated } from '../fetching/read-committed.ts'
+import { memoryOf } from '../requests/request-resources.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 import { PartitionResult, type Place, requireGroupRight, requireLed } from './acknowledge.ts'
 import { batchesOf, bytesOf } from './log-batches.ts'
@@ -66,7 +68,8 @@ export class Acquisition {
   }
 
   async run(): Promise<void> {
-    const { clock, turnBudget, resources } = this.#context.broker
+    const { clock, turnBudget } = this.#context.broker
+    const { resources } = memoryOf(this.#context)
     const { partitions } = this.#session
     const { maxWaitMs, minBytes, maxRecords } = this.#request
     const waitMsMax = minBytes > 0 && maxRecords > 0 ? maxWaitMs : 0
@@ -164,7 +167,7 @@ export class Acquisition {
 
   #take(one: SessionPartition, queue: Queue): Promise<void> | undefined {
     const { partition } = queue
-    const { responses } = this.#context.broker
+    const { responses } = memoryOf(this.#context)
     const offset = this.#nextOffsetOf(queue)
     if (offset === undefined) return undefined
     if (!partition.isInMemory(offset) || responses.isExhausted)
@@ -184,7 +187,7 @@ export class Acquisition {
 
   async #read(one: SessionPartition, queue: Queue): Promise<void> {
     const { partition, settings, bytesPerRecord } = queue
-    const { responses } = this.#context.broker
+    const { responses } = memoryOf(this.#context)
     const estimate = bytesPerRecord * Math.min(this.#recordsLeft, settings.window) * READ_MARGIN
     const wanted = Math.min(
       this.#bytesLeft,
