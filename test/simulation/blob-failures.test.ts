@@ -79,15 +79,19 @@ class Scene {
 
   put(bucket: Bucket, key: string, body: number | AsyncIterable<Buffer>) {
     const parts = typeof body === 'number' ? [bodyOf(key, body)] : body
-    return new BlobWriter(this.cluster.simulation.random).write(bucket, parts, ({ id, size, data }) =>
-      bucket.write('putObject', {
-        key,
-        cause,
-        headers: {},
-        via: 'Put',
-        content: { id, size, etag: id },
-        data,
-      }),
+    return new BlobWriter(this.cluster.simulation.random).write(
+      undefined,
+      bucket,
+      parts,
+      ({ id, size, data }) =>
+        bucket.write('putObject', {
+          key,
+          cause,
+          headers: {},
+          via: 'Put',
+          content: { id, size, etag: id },
+          data,
+        }),
     )
   }
 

@@ -1,5 +1,6 @@
 /** Connects the parts of the object store. */
 
+import { OwnerQuota } from '../../base/owner-quota.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import { keepRunning, sweeping } from '../../blob-log/upkeep.ts'
 import type { Service, ServiceHost } from '../service.ts'
@@ -21,7 +22,7 @@ export async function open(host: ServiceHost<typeof settings>): Promise<Service<
     host,
     buckets,
     blobWriter: new BlobWriter(host.random),
-    downloads: new Set<object>(),
+    downloads: new OwnerQuota(),
     xmlParser: new Semaphore(1),
   }
   const server = new S3Server(context)

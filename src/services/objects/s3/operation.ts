@@ -1,5 +1,7 @@
 /** Describes an operation of the S3 API, and what its handler gets. `operations` is the table of all. */
+
 import type { HttpResponse } from '../../../base/http/http.ts'
+import type { OwnerQuota } from '../../../base/owner-quota.ts'
 import type { Semaphore } from '../../../base/semaphore.ts'
 import type { Principal } from '../../../security/authorizer.ts'
 import type { ServiceHost } from '../../service.ts'
@@ -15,8 +17,8 @@ export interface S3Context {
   readonly host: ServiceHost<typeof settings>
   readonly buckets: Buckets
   readonly blobWriter: BlobWriter
-  /** The views of the downloads that are being sent. */
-  readonly downloads: Set<object>
+  /** The downloads that are being sent. */
+  readonly downloads: OwnerQuota
   /** Held while a large document is parsed. */
   readonly xmlParser: Semaphore
 }

@@ -6,8 +6,10 @@
  * - A part of the stream is copied before the next one is asked for, so the stream may free it then.
  * - That command runs only if the stream has ended without an error, and all other chunks are committed.
  */
+
 import { assert } from '../../../base/assert.ts'
 import { BufferPool, type BufferRef } from '../../../base/buffer-pool.ts'
+import { type Owner, OwnerQuota } from '../../../base/owner-quota.ts'
 import type { Random } from '../../../base/random.ts'
 import { Semaphore } from '../../../base/semaphore.ts'
 import { s3Error } from '../state/errors.ts'
@@ -33,7 +35,7 @@ export class BlobWriter {
   readonly #inFlight = new Semaphore(BROKER_CHUNKS)
   /** V8 collects its whole heap after every few megabytes of new buffers. */
   readonly #pool = new BufferPool(BROKER_CHUNKS * CHUNK_BYTES)
-  #uploads = 0
+  readonly #uploads = new OwnerQuota()
 
   constructor(random: Random) {
     this.#random = random
@@ -44,21 +46,22 @@ export class BlobWriter {
    * anything throws, the blob becomes garbage. A stream that has a wrong checksum throws instead of ending.
    *
    * @example
-   * await writer.write(bucket, body, ({ id, size, data }) =>
+   * await writer.write(user, bucket, body, ({ id, size, data }) =>
    *   bucket.write('putPart', { key, uploadId, partNumber, data, content: { id, size, etag: body.etag } }))
    */
   async write<Result>(
+    owner: Owner,
     bucket: Bucket,
     body: (AsyncIterable<Buffer> | Iterable<Buffer>) & { readonly size?: number | undefined },
     finish: (blob: WrittenBlob) => Promise<Result>,
   ): Promise<Result> {
-    if (this.#uploads >= UPLOADS_MAX) throw s3Error('SlowDown', 'This broker has too many uploads.')
+    const release = this.#uploads.tryTake(owner, UPLOADS_MAX)
+    if (!release) throw s3Error('SlowDown', 'This broker or this user has too many uploads.')
     const id = this.#random.bytes(ID_BYTES).toString('hex')
     const sent: Promise<void>[] = []
     let chunk = 0
     let ref = this.#pool.acquire(Math.min(CHUNK_BYTES, body.size ?? CHUNK_BYTES))
     let bytes = 0
-    this.#uploads++
     try {
       for await (const part of body) {
         for (let copied = 0; copied < part.length; ) {
@@ -88,7 +91,7 @@ export class BlobWriter {
           .catch(() => {})
       throw error
     } finally {
-      this.#uploads--
+      release()
     }
   }
 

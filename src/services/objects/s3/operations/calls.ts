@@ -1,4 +1,5 @@
 /** The steps that the operations on objects and on parts share. */
+import type { Owner } from '../../../../base/owner-quota.ts'
 import type { NewBlob } from '../../state/blobs.ts'
 import { s3Error } from '../../state/errors.ts'
 import type { Bucket, BucketReader } from '../../state/machine.ts'
@@ -39,6 +40,7 @@ export async function storePayload<Result>(
   }
   const bucket = await call.bucket()
   return call.blobWriter.write(
+    transferOwnerOf(call),
     bucket,
     payload.size === undefined ? limited() : payload,
     ({ id, size, data }) => finish(bucket, { content: { id, size, ...payload.digests() }, data }),
@@ -48,4 +50,11 @@ export async function storePayload<Result>(
 export function requireSize(bytes: number): void {
   if (bytes > BLOB_BYTES_MAX)
     throw s3Error('EntityTooLarge', undefined, { MaxSizeAllowed: `${BLOB_BYTES_MAX}` })
+}
+
+/**
+ * Returns whose share an upload or a download takes. Where keys are needed, the public counts as one user.
+ */
+export function transferOwnerOf({ host, principal }: S3Call): Owner {
+  return host.accessKeys.areNeeded() ? principal.user : undefined
 }

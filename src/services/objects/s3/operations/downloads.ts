@@ -22,7 +22,7 @@ import {
   STANDARD_HEADERS,
   versionHeaders,
 } from './attributes.ts'
-import { addressOf, withReader } from './calls.ts'
+import { addressOf, transferOwnerOf, withReader } from './calls.ts'
 import { partNumberOf, partPageOf } from './multipart.ts'
 
 /** With more downloads, none reads ahead. Each then holds one chunk, and waits for no client but its own. */
@@ -65,8 +65,9 @@ interface Slice {
 async function download(call: S3Call): Promise<HttpResponse> {
   const { downloads, signal } = call
   const reader = await (await call.bucket()).open()
+  let release: (() => void) | undefined
   const close = () => {
-    downloads.delete(reader)
+    release?.()
     reader.close()
   }
   let isStreamed = false
@@ -74,8 +75,10 @@ async function download(call: S3Call): Promise<HttpResponse> {
     const { head, content, start, end } = await headOf(call, reader)
     if (start === end) return head
     const firstEnd = Math.min(end, start + CHUNK_BYTES)
-    if (firstEnd < end && downloads.add(reader).size > DOWNLOADS_MAX)
-      throw s3Error('SlowDown', 'This broker has too many downloads.')
+    if (firstEnd < end) {
+      release = downloads.tryTake(transferOwnerOf(call), DOWNLOADS_MAX)
+      if (!release) throw s3Error('SlowDown', 'This broker or this user has too many downloads.')
+    }
     const first = await Array.fromAsync(readContent(reader, content, start, firstEnd))
     if (firstEnd === end) return { ...head, body: first.length === 1 ? first[0]! : Buffer.concat(first) }
     isStreamed = true
@@ -85,7 +88,7 @@ async function download(call: S3Call): Promise<HttpResponse> {
         try {
           while (first.length > 0) await write(first.shift()!)
           if (signal.aborted) return
-          const areFew = () => downloads.size <= FEW_DOWNLOADS
+          const areFew = () => downloads.used <= FEW_DOWNLOADS
           for await (const part of readContent(reader, content, firstEnd, end, areFew)) {
             await write(part)
             if (signal.aborted) return

@@ -3,6 +3,7 @@ import { ManualClock } from '../../../../../test/support/manual-clock.ts'
 import { MemoryBucket } from '../../../../../test/support/memory-bucket.ts'
 import { TurnBudget } from '../../../../base/clock.ts'
 import type { WritePart } from '../../../../base/http/http.ts'
+import { OwnerQuota } from '../../../../base/owner-quota.ts'
 import { SeededRandom } from '../../../../base/random.ts'
 import { chunkKey } from '../../state/keys.ts'
 import type { Bucket } from '../../state/machine.ts'
@@ -24,6 +25,7 @@ async function setUp(lostChunk?: number, chunks = 3) {
   const bucket = { write: memory.write, open } as unknown as Bucket
   const blobWriter = new BlobWriter(new SeededRandom(1))
   const { version } = await blobWriter.write(
+    undefined,
     bucket,
     [Buffer.alloc(chunks * CHUNK_BYTES)],
     ({ data, ...blob }) =>
@@ -39,9 +41,10 @@ async function setUp(lostChunk?: number, chunks = 3) {
   if (lostChunk !== undefined)
     memory.set(chunkKey(version.content.id, lostChunk).toString('latin1'), undefined)
   const call = {
-    host: { clock, turnBudget: new TurnBudget(clock) },
+    host: { clock, turnBudget: new TurnBudget(clock), accessKeys: { areNeeded: () => true } },
     blobWriter,
-    downloads: new Set(),
+    downloads: new OwnerQuota(),
+    principal: { user: 'alice' },
     buckets: { find: async () => bucket },
     bucket: async () => bucket,
     hasRight: () => true,
@@ -92,18 +95,18 @@ test('beside many others, a download that nobody reads holds one chunk, and no s
 
 test('a broker streams 1,000 downloads at a time', async () => {
   const { call, drain } = await setUp()
-  for (let count = 0; count < 999; count++) call.downloads.add({})
+  call.downloads.add(undefined, 999)
   const get = () => downloadOperations[0]!.handle(call)
   const last = await get()
   await expect(get()).rejects.toMatchObject({ code: 'SlowDown' })
   await drain(last)
-  expect(call.downloads.size).toBe(999)
+  expect(call.downloads.used).toBe(999)
 })
 
 test('a broker takes 1,000 uploads at a time', async () => {
   const { call } = await setUp()
   const [bucket, gate] = [await call.bucket(), Promise.withResolvers<void>()]
-  const upload = () => call.blobWriter.write(bucket, [], () => gate.promise)
+  const upload = () => call.blobWriter.write(undefined, bucket, [], () => gate.promise)
   const stalled = Array.from({ length: 1_000 }, upload)
   const refused = expect(upload()).rejects.toMatchObject({ code: 'SlowDown' })
   gate.resolve()
@@ -127,4 +130,21 @@ test.each([
   await draining
   expect(scene.sent).toMatch(RegExp(`^<\\?xml [^>]*> {2}\n<${element}`))
   expect([scene.views, scene.clock.timers]).toEqual([0, 0])
+})
+
+test('one user cannot take all downloads, or all uploads', async () => {
+  const { call } = await setUp()
+  const [bucket, gate] = [await call.bucket(), Promise.withResolvers<void>()]
+  const get = (user: string) => downloadOperations[0]!.handle({ ...call, principal: { user, host: '' } })
+  const upload = (user: string) => call.blobWriter.write(user, bucket, [], () => gate.promise)
+  call.downloads.add('alice', 800)
+  await expect(get('alice')).rejects.toMatchObject({ code: 'SlowDown' })
+  expect((await get('bob')).status).toBe(200)
+  const uploads = Promise.allSettled([...Array(801).fill('alice'), 'bob'].map(upload))
+  gate.resolve()
+  expect((await uploads).slice(-3).map(({ status }) => status)).toEqual([
+    'fulfilled',
+    'rejected',
+    'fulfilled',
+  ])
 })
