@@ -8,8 +8,10 @@
  *
  * Invariant: entries, counters and the applied offset change in one batch of the engine.
  */
+
 import type { TurnBudget } from '../base/clock.ts'
 import { CorruptionError } from '../base/disk.ts'
+import type { Semaphore } from '../base/semaphore.ts'
 import { readCommitted } from '../cluster/partitions/committed-records.ts'
 import type { Partition } from '../cluster/partitions/partition.ts'
 import type { CommittedPart } from '../cluster/partitions/replicated-log.ts'
@@ -38,6 +40,8 @@ export interface BlobIndexOptions {
   readonly state: PartitionState
   readonly partition: Partition
   readonly isData: (key: Buffer) => boolean
+  /** Bounds the reads of all blob logs. Each holds whole batches, however few bytes its caller wants. */
+  readonly readSlots: Semaphore
   readonly turnBudget: TurnBudget
 }
 
@@ -229,9 +233,11 @@ export class IndexView implements View {
 
   /** Reads records that are near each other, in the order of their offsets. */
   async #readRun(run: readonly Pointer[], take: (value: Buffer, index: number) => void): Promise<void> {
-    const { partition } = this.#options
+    const { partition, readSlots } = this.#options
     const bytes = run.reduce((sum, { size }) => sum + size + RECORD_SPARE_BYTES, BATCH_SPARE_BYTES)
     let done = 0
+    const waiting = readSlots.acquire()
+    if (waiting) await waiting
     try {
       for await (const { entries, end } of readCommitted(partition, run[0]!.offset, bytes)) {
         for (const { offset, key, value } of entries as LoggedRecord[])
@@ -242,6 +248,8 @@ export class IndexView implements View {
       }
     } catch (error) {
       if (!(error instanceof CorruptionError)) throw error
+    } finally {
+      readSlots.release()
     }
     this.#requireOpen()
     throw new KafkaError(

@@ -30,6 +30,7 @@ export interface BlobReplicaOptions extends Pick<GarbageCollectorOptions, 'clean
   readonly turnBudget: TurnBudget
   /** Limits the `listings` of all replicas, and with them their memory and their part of a turn. */
   readonly listingSlots: Semaphore
+  readonly readSlots: Semaphore
 }
 
 /** A `BlobReader` whose queries are not known to the type checker. */

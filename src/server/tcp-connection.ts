@@ -9,12 +9,14 @@
  * - No promise of `send` settles while the network may still read its parts.
  * - No byte that has arrived without TLS is read after `startTls`.
  */
+
 import { assert } from '../base/assert.ts'
 import type { BufferPool, BufferRef } from '../base/buffer-pool.ts'
 import type { Clock, Timer } from '../base/clock.ts'
 import { ConnectionClock, failConnection } from '../base/connection-fault.ts'
 import type { MemoryAccount } from '../base/memory-pool.ts'
 import type { Connection, ConnectionEvents } from '../base/network.ts'
+import type { OwnerQuota } from '../base/owner-quota.ts'
 import { StallWatch } from '../base/stall-watch.ts'
 import type { TlsServer } from '../base/tls.ts'
 import type { TurnQueue } from '../base/turn-queue.ts'
@@ -39,6 +41,9 @@ export interface TcpShared {
   readonly clock: Clock
   readonly buffers: BufferPool
   readonly turns: TurnQueue
+  /** The buffers of bytes that no read has taken yet, by the client's address. */
+  readonly unread: OwnerQuota
+  readonly unreadBytesMax: number
   accountsOf(host: string): Accounts
   /** Returns the user with a certificate's subject, if a rule names one. */
   userOf(subject: string): string | undefined
@@ -178,7 +183,18 @@ export class TcpConnection implements TcpClient {
     const old = this.#unread
     const count = bytes.length - from
     if (this.#end + count > (old?.buffer.length ?? 0)) {
-      this.#unread = this.#shared.buffers.acquire(this.#end - this.#start + count)
+      const { buffers, unread, unreadBytesMax } = this.#shared
+      // A socket hands over its bytes before it can be paused, so only closing it bounds them.
+      if (!unread.allows(this.host, count, unreadBytesMax)) {
+        this.#shared.logFault(
+          this.host,
+          'too many connections send faster than they are served: raise loggerhead.request.memory.bytes',
+        )
+        this.close()
+        return
+      }
+      this.#unread = buffers.acquire(this.#end - this.#start + count)
+      unread.add(this.host, this.#unread.buffer.length - (old?.buffer.length ?? 0))
       this.#end = old?.buffer.copy(this.#unread.buffer, 0, this.#start, this.#end) ?? 0
       this.#start = 0
       old?.release()
@@ -193,6 +209,7 @@ export class TcpConnection implements TcpClient {
   #skip(count: number): void {
     this.#start += count
     if (this.#start < this.#end) return
+    if (this.#unread) this.#shared.unread.add(this.host, -this.#unread.buffer.length)
     this.#unread?.release()
     this.#unread = undefined
     this.#start = this.#end = 0

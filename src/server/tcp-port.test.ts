@@ -244,3 +244,14 @@ describe('STARTTLS', () => {
     expect(late.lines).toEqual(['tls-failed: the client does not speak TLS'])
   })
 })
+
+test('the bytes that wait in all connections have a bound, and one machine cannot take all of it', async () => {
+  const { dialFrom, pass, limit } = await inMemory(() => never)
+  limit.free = 1_000
+  const flood = []
+  for (let count = 0; count < 300; count++) flood.push(await dialFrom('flooder', Buffer.alloc(64 << 10)))
+  const other = await dialFrom('other', Buffer.alloc(64 << 10))
+  await pass(10)
+  expect(flood.filter(({ isClosed }) => !isClosed).length).toBeLessThan((16 * MIB) / (64 << 10))
+  expect([flood[0]!.isClosed, other.isClosed]).toEqual([false, false])
+})

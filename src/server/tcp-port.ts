@@ -7,11 +7,13 @@
  * - A quarter of that memory is for small requests. So large ones that never end do not hold them up.
  * - The connections of another machine share their part of it. So one machine cannot hold up the others.
  */
+
 import { BufferPool } from '../base/buffer-pool.ts'
 import { failConnection, logListenerError } from '../base/connection-fault.ts'
 import { isLoopbackIp } from '../base/ip-address.ts'
 import { MemoryAccount, MemoryPool } from '../base/memory-pool.ts'
 import type { ConnectionEvents, Network } from '../base/network.ts'
+import { OwnerQuota } from '../base/owner-quota.ts'
 import { STALL_CHECK_MS } from '../base/stall-watch.ts'
 import { TurnQueue } from '../base/turn-queue.ts'
 import { KafkaError } from '../protocol/errors.ts'
@@ -119,6 +121,8 @@ function sharedOf(
     clock,
     buffers: memory.buffers,
     turns: new TurnQueue(clock),
+    unread: new OwnerQuota(),
+    unreadBytesMax: 4 * config.value('loggerhead.request.memory.bytes'),
     accountsOf: host => memory.accountsOf(host),
     userOf: subject => rules?.nameOf(subject),
     logFault(client, reason) {

@@ -33,6 +33,8 @@ import { type BlobOwner, HostedReplica } from './hosted-replica.ts'
 /** The memory for batches that is kept for reuse. */
 const POOL_BYTES = 8 << 20
 const LISTINGS_MAX = 4
+/** Far more than Node's thread pool runs at a time, so the disk stays busy. */
+const READS_MAX = 64
 const CALL_TIMEOUT_MS = 10_000
 /** The bytes of the calls to one broker that have no answer. A query counts as a part of a large answer. */
 const WINDOW_BYTES = 2 << 20
@@ -43,6 +45,7 @@ export class Blobs {
   readonly #engines: BlobEngines
   readonly #pool = new BufferPool(POOL_BYTES)
   readonly #listingSlots = new Semaphore(LISTINGS_MAX)
+  readonly #readSlots = new Semaphore(READS_MAX)
   /** By the id of their topic. */
   readonly #hosted = new Map<string, HostedReplica>()
   readonly #windows = new Map<number, Semaphore>()
@@ -82,6 +85,7 @@ export class Blobs {
       clock,
       turnBudget,
       listingSlots: this.#listingSlots,
+      readSlots: this.#readSlots,
     }).catch(async error => {
       await release()
       throw error
