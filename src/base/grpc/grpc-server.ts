@@ -7,9 +7,11 @@
  * A connection without calls is closed after a while. The client hears of it, and connects again when it has
  * something to ask.
  */
+
 import type { Clock, Timer, TurnBudget } from '../clock.ts'
 import { ConnectionClock, failConnection } from '../connection-fault.ts'
 import type { HttpHandler } from '../http/http.ts'
+import { handleUnlessAbandoned } from '../http/http-exchange.ts'
 import type { MemoryPool } from '../memory-pool.ts'
 import type { Connection, ConnectionEvents } from '../network.ts'
 import type { RpcLimits, RpcMethods } from '../rpc.ts'
@@ -45,7 +47,7 @@ export class GrpcServer {
     this.#clock = clock
     this.#limits = limits
     this.#turns = new TurnQueue(clock)
-    this.#handler = request => this.#turns.run(() => handler(request))
+    this.#handler = request => this.#turns.run(() => handleUnlessAbandoned(handler, request))
     this.#budget = new TurnQueue(clock)
   }
 

@@ -8,7 +8,15 @@
  */
 import type { TurnBudget } from '../clock.ts'
 import { SMALL_MESSAGE_BYTES } from '../rpc.ts'
-import { type HttpBody, HttpError, type HttpResponse, isHeaderName, type WritePart } from './http.ts'
+import {
+  type HttpBody,
+  HttpError,
+  type HttpHandler,
+  type HttpRequest,
+  type HttpResponse,
+  isHeaderName,
+  type WritePart,
+} from './http.ts'
 
 const NOTHING: Buffer = Buffer.alloc(0)
 /** The syntax of values (RFC 9110 §5). HTTP/2 also forbids space around one. */
@@ -32,6 +40,12 @@ export function refusalOf(status: keyof typeof REASONS): HttpResponse {
 /** Returns the response for what a handler has thrown. Other errors may have secrets in their messages. */
 export function responseTo(error: unknown): HttpResponse {
   return error instanceof HttpError ? error.response : refusalOf(500)
+}
+
+/** Calls a handler after its request has waited, unless the request only reads and its client has gone. */
+export function handleUnlessAbandoned(handler: HttpHandler, request: HttpRequest): Promise<HttpResponse> {
+  const isAbandoned = request.signal.aborted && (request.method === 'GET' || request.method === 'HEAD')
+  return isAbandoned ? Promise.resolve(refusalOf(503)) : handler(request)
 }
 
 /** The body of a request that is not read, so that its client needs no memory. */

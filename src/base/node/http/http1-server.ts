@@ -21,6 +21,7 @@ import {
 import {
   type BodySink,
   bodyOf,
+  handleUnlessAbandoned,
   type Reply,
   refusalOf,
   replyOf,
@@ -203,7 +204,7 @@ export class Http1Server {
       if (this.#requests > this.connectionsMax + ABANDONED_MAX && !this.#limits.prefers?.(request.url ?? ''))
         throw new HttpError(refusalOf(503))
       await this.#turns.wait()
-      answer = await this.#handler({
+      answer = await handleUnlessAbandoned(this.#handler, {
         method: request.method ?? '',
         url: request.url ?? '',
         clientHost,
