@@ -33,7 +33,9 @@ export class OwnerQuota {
     return isFairShare(owner === undefined ? 0 : this.heldBy(owner) + growth, limit - this.#used - growth)
   }
 
-  /** Takes one unit, such as a slot for a download. Returns the function that frees it, unless it is refused. */
+  /**
+   * Takes one unit, such as a slot for a download. Returns the function that frees it, unless it is refused.
+   */
   tryTake(owner: Owner, limit: number): (() => void) | undefined {
     if (!this.allows(owner, 1, limit)) return undefined
     this.add(owner, 1)

@@ -7,10 +7,11 @@
  * until the client's timeout. If retention has deleted the next offset, the reader continues at the start
  * offset of the log. An offset beyond the log end is an error.
  */
-import { copyOfRecord, payloadBytesOf } from '../protocol/record.ts'
+
 import { isError } from '../base/built-ins.ts'
 import { ErrorCode, KafkaError } from '../protocol/errors.ts'
 import { Fetch } from '../protocol/messages/fetch.ts'
+import { copyOfRecord, payloadBytesOf } from '../protocol/record.ts'
 import type { DecodedResponseOf } from '../protocol/schema.ts'
 import type { BrokerConnection } from './broker-connection.ts'
 import { ConnectionError } from './connection-error.ts'
@@ -145,7 +146,8 @@ export class Reader {
   }
 
   #reportMemory(): void {
-    if (!this.#isStopped && this.#options.mayRetain?.(this.#responseBytes + this.#inflatedBytes) === false) this.stop()
+    if (!this.#isStopped && this.#options.mayRetain?.(this.#responseBytes + this.#inflatedBytes) === false)
+      this.stop()
   }
 
   async #next(): Promise<Arrival | undefined> {
@@ -342,7 +344,9 @@ function recordBytesOf({ responses }: FetchResponse): number {
   return bytes
 }
 
-/** Copies records that are a small part of their buffers, so that a caller can count them by their own size. */
+/**
+ * Copies records that are a small part of their buffers, so that a caller can count them by their own size.
+ */
 function detachIfSparse(records: readonly FetchedRecord[], bufferBytes: number): void {
   if (2 * records.reduce((sum, record) => sum + payloadBytesOf(record), 0) >= bufferBytes) return
   for (const record of records) Object.assign(record, copyOfRecord(record))

@@ -5,7 +5,7 @@ import { openLiveSink } from '../../test/support/live-sink.ts'
 import { createBroker, createCluster } from '../index.ts'
 import type { DescribedMirror } from '../services/bus/mirror/definition.ts'
 import type { Attempt, SpecInput, Status, SubscriptionView } from '../services/bus/push/schemas.ts'
-import { signatureOf } from '../services/bus/push/signature.ts'
+import { WebhookSigner } from '../services/bus/push/signature.ts'
 import type * as access from '../services/bus-access.ts'
 
 const statusOf = async (url: string) => (await fetch(`${url}/events/v1/subscriptions`)).status
@@ -44,12 +44,9 @@ test('a test subscribes without a port or a login, and need not wait for a retry
   const { headers, body } = sink.requests[1]!
   expect(body).toBe('tea')
   expect(headers['webhook-signature']).toBe(
-    signatureOf(
-      [secret],
-      String(headers['webhook-id']),
-      Number(headers['webhook-timestamp']),
-      Buffer.from(body),
-    ),
+    new WebhookSigner([secret], String(headers['webhook-id']), Number(headers['webhook-timestamp']))
+      .update(Buffer.from(body))
+      .digest(),
   )
   expect((await broker.subscribe('billing', options)).secret).toMatch(/^whsec_/)
 

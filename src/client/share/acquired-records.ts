@@ -16,7 +16,14 @@ import {
   openRecords,
   payloadBytesOf,
 } from '../../protocol/record.ts'
-import { baseOffsetOf, batchBytesOf, batchPositions, crcOf, isControl, lastOffsetOf } from '../../protocol/record-batch.ts'
+import {
+  baseOffsetOf,
+  batchBytesOf,
+  batchPositions,
+  crcOf,
+  isControl,
+  lastOffsetOf,
+} from '../../protocol/record-batch.ts'
 import { findDamage } from '../../protocol/record-batch-check.ts'
 import type { DecodeLimits } from '../fetched-records.ts'
 import { isHugeBatch, nextRecord } from '../fetched-records.ts'
@@ -86,7 +93,11 @@ export class AcquiredReader {
     this.#place = undefined
   }
 
-  async read(bytes: Buffer, ranges: readonly AcquiredRange[], allowance?: DecodeAllowance): Promise<Acquired[]> {
+  async read(
+    bytes: Buffer,
+    ranges: readonly AcquiredRange[],
+    allowance?: DecodeAllowance,
+  ): Promise<Acquired[]> {
     const found: Acquired[] = []
     const positions = [...batchPositions(bytes)]
     let index = 0
@@ -99,16 +110,29 @@ export class AcquiredReader {
           break
         }
         const last = Math.min(lastOffset, lastOffsetOf(bytes, at))
-        await this.#readPart(bytes, at, { firstOffset: first, lastOffset: last, deliveryCount }, found, allowance)
+        await this.#readPart(
+          bytes,
+          at,
+          { firstOffset: first, lastOffset: last, deliveryCount },
+          found,
+          allowance,
+        )
         first = last + 1
       }
     }
-    if (this.#place?.isHuge || (allowance && (this.#place?.batch.cursor.end ?? 0) > REMEMBERED_BYTES_MAX)) this.forget()
+    if (this.#place?.isHuge || (allowance && (this.#place?.batch.cursor.end ?? 0) > REMEMBERED_BYTES_MAX))
+      this.forget()
     return found
   }
 
   /** Reports a range that ends in the batch at `at`, or before it. */
-  async #readPart(bytes: Buffer, at: number, range: AcquiredRange, found: Acquired[], allowance: DecodeAllowance | undefined): Promise<void> {
+  async #readPart(
+    bytes: Buffer,
+    at: number,
+    range: AcquiredRange,
+    found: Acquired[],
+    allowance: DecodeAllowance | undefined,
+  ): Promise<void> {
     let next = range.firstOffset
     let records: BatchRecord[]
     try {
@@ -141,7 +165,11 @@ export class AcquiredReader {
   /** A batch that must be opened counts towards the inflater's bound while it is walked. */
   async #recordsIn(bytes: Buffer, at: number, range: AcquiredRange): Promise<BatchRecord[]> {
     const [known, crc] = [this.#place, crcOf(bytes, at)]
-    if (known?.crc === crc && known.batch.baseOffset === baseOffsetOf(bytes, at) && known.offset < range.firstOffset)
+    if (
+      known?.crc === crc &&
+      known.batch.baseOffset === baseOffsetOf(bytes, at) &&
+      known.offset < range.firstOffset
+    )
       return this.#walk(known, range)
     this.forget()
     const damage = findDamage(bytes, at, bytes.length)

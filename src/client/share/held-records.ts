@@ -10,7 +10,7 @@
  */
 import { KafkaError } from '../../protocol/errors.ts'
 import type { DecodeLimits } from '../fetched-records.ts'
-import { type Acquired, type AcquiredRecord, AcquiredReader } from './acquired-records.ts'
+import { type Acquired, AcquiredReader, type AcquiredRecord } from './acquired-records.ts'
 
 /** The types of acknowledgements, with their numbers in the protocol. */
 const AcknowledgeType = { gap: 0, accept: 1, release: 2, reject: 3, renew: 4 } as const

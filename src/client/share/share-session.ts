@@ -241,13 +241,16 @@ export class ShareSession {
     this.#watchLocks()
   }
 
-  async #decode({ responses }: DecodedResponseOf<typeof ShareFetch>): Promise<Map<FetchedPartition, Acquired[]>> {
+  async #decode({
+    responses,
+  }: DecodedResponseOf<typeof ShareFetch>): Promise<Map<FetchedPartition, Acquired[]>> {
     const { decodedBytes } = this.#options
     const allowance = decodedBytes === undefined ? undefined : { bytes: decodedBytes }
     const decoded = new Map<FetchedPartition, Acquired[]>()
     for (const { topicId, partitions } of responses) {
       for (const part of partitions) {
-        const reader = part.acquiredRecords.length > 0 && this.#slots.get(keyOf(topicId, part.partitionIndex))?.held.reader
+        const reader =
+          part.acquiredRecords.length > 0 && this.#slots.get(keyOf(topicId, part.partitionIndex))?.held.reader
         if (!reader) continue
         // Otherwise the remembered batches would grow with the number of partitions.
         if (allowance && reader !== this.#lastReader) this.#lastReader?.forget()

@@ -5,10 +5,11 @@
  * Invariant: the bus has no rights of its own. It reads and writes topics as the user who has logged in, or
  * who has created a subscription or a mirror.
  */
-import { registerDeliveryMetrics } from './core/delivery-memory.ts'
+
 import type { Service } from '../service.ts'
 import { Api } from './api.ts'
 import { Bus, type Host } from './core/context.ts'
+import { registerDeliveryMetrics } from './core/delivery-memory.ts'
 import { serveBroker } from './core/remote.ts'
 import { IdempotencyTable } from './http/idempotency.ts'
 import { PublishMetrics } from './http/publish.ts'

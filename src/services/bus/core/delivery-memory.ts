@@ -1,6 +1,6 @@
 /**
- * Bounds the memory of the records that subscriptions, streams, queues and consumer instances have read and not
- * delivered yet. A batch of 30 kB can hold 30 MB, and every reader has its own copy.
+ * Bounds the memory of the records that subscriptions, streams, queues and consumer instances have read and
+ * not delivered yet. A batch of 30 kB can hold 30 MB, and every reader has its own copy.
  *
  * The size of records is known only after they are decoded. So a reader decodes optimistically. If the result
  * does not fit, it drops everything, waits for that much memory, and reads again.
@@ -85,7 +85,10 @@ export class DeliveryMemory {
   #hasRoom({ user, bytes: heldBytes }: Holder, bytes: number): boolean {
     const limit = this.#host.settings.value(LIMIT)
     const isOnlyLease = this.#quota.heldBy(user) === heldBytes
-    return (isOnlyLease && this.#quota.used - heldBytes < limit) || this.#quota.allows(user, bytes - heldBytes, limit)
+    return (
+      (isOnlyLease && this.#quota.used - heldBytes < limit) ||
+      this.#quota.allows(user, bytes - heldBytes, limit)
+    )
   }
 
   async #acquire(holder: Holder, bytes: number, signal: AbortSignal): Promise<boolean> {
@@ -119,15 +122,19 @@ export class DeliveryMemory {
 }
 
 /**
- * As much again for the responses to polls that clients have not read yet. It is separate, because only such a
- * response frees the records that it is made of.
+ * As much again for the responses to polls that clients have not read yet. It is separate, because only such
+ * a response frees the records that it is made of.
  */
 export class PollResponseMemory extends DeliveryMemory {}
 
 export function registerDeliveryMetrics(bus: Bus): void {
   const [records, responses] = [bus.part(DeliveryMemory), bus.part(PollResponseMemory)]
   const help = 'Memory for records that the event bus has read and not delivered yet.'
-  bus.host.metrics.gauge('loggerhead_events_delivery_bytes', help, () => records.usedBytes + responses.usedBytes)
+  bus.host.metrics.gauge(
+    'loggerhead_events_delivery_bytes',
+    help,
+    () => records.usedBytes + responses.usedBytes,
+  )
 }
 
 /** The memory of a `Reader`, and of those that replace it after a refusal. */
@@ -153,7 +160,12 @@ export class ReaderMemory {
   readonly mayRetain = (bytes: number): boolean => {
     const reservation = this.#reservation
     this.#retainedBytes = bytes
-    if (reservation && bytes < reservation.bytes && (bytes > 0 || this.#host.clock.mono() < reservation.untilMs)) return true
+    if (
+      reservation &&
+      bytes < reservation.bytes &&
+      (bytes > 0 || this.#host.clock.mono() < reservation.untilMs)
+    )
+      return true
     this.#reservation = undefined
     if (this.#lease.tryResize(bytes)) return true
     this.#refusedBytes = bytes

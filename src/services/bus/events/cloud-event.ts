@@ -18,6 +18,10 @@ import { isJson } from './is-json.ts'
 export const HEADERS_MAX = 1_000
 /** Larger data is sent in base64, because escapes can make a text six times as large. */
 const TEXT_BYTES_MAX = 8 << 20
+/** The most that is read of a record's key, and of its headers together. It is parsed without a pause. */
+const ATTRIBUTE_BYTES_MAX = 2 << 20
+/** A larger record in structured mode is taken for plain data, for the same reason. */
+const ENVELOPE_BYTES_MAX = 4 << 20
 /** The input for one piece of JSON. It is a multiple of three, so that pieces of base64 can be joined. */
 export const PIECE_BYTES = 96 << 10
 
@@ -43,6 +47,7 @@ export const BATCH_TYPE = 'application/cloudevents-batch+json'
 
 const REQUIRED = ['specversion', 'id', 'source', 'type']
 const ATTRIBUTES_MAX = 100
+const MEMBERS_MAX = 1_000
 const NAME = /^[a-z\d]{1,255}$/
 const FORBIDDEN = /[\p{Control}\p{Surrogate}\p{Noncharacter_Code_Point}]/u
 const TIME =
@@ -66,7 +71,7 @@ export function eventOf({ topic, topicId, partition }: RecordPlace, record: Batc
   fill('id', `${topicId}-${partition}-${offset}`)
   fill('source', `/topics/${topic}`)
   fill('type', 'loggerhead.record')
-  if (key?.length) {
+  if (key?.length && key.length <= ATTRIBUTE_BYTES_MAX) {
     const text = textOf(key)
     if (text !== undefined && !FORBIDDEN.test(text)) fill('partitionkey', text)
     else fill('partitionkeybase64', key.toString('base64'))
@@ -77,7 +82,11 @@ export function eventOf({ topic, topicId, partition }: RecordPlace, record: Batc
 /** Returns the valid attributes of a record in either mode, and its data. */
 function unwrap({ headers, value }: BatchRecord): { attributes: Map<string, string>; data: Buffer | null } {
   const attributes = new Map<string, string>()
+  let bytesLeft = ATTRIBUTE_BYTES_MAX
   for (const header of headers) {
+    const bytes = header.key.length + (header.value?.length ?? 0)
+    if (bytes > bytesLeft) continue
+    bytesLeft -= bytes
     const key = header.key.toString('latin1')
     const isType = key.toLowerCase() === 'content-type'
     if (!isType && !(key.startsWith('ce_') && attributes.size < ATTRIBUTES_MAX)) continue
@@ -87,11 +96,12 @@ function unwrap({ headers, value }: BatchRecord): { attributes: Map<string, stri
   }
   if (!isEnvelope(attributes.get('datacontenttype'))) return { attributes, data: value }
   try {
-    return parseStructured(value ?? Buffer.alloc(0))
+    if (value && value.length <= ENVELOPE_BYTES_MAX) return parseStructured(value)
   } catch {
-    attributes.delete('datacontenttype')
-    return { attributes, data: value }
+    // It only claims to be an event.
   }
+  attributes.delete('datacontenttype')
+  return { attributes, data: value }
 }
 
 /**
@@ -198,10 +208,15 @@ function dataFormOf(data: Buffer, type: string | undefined): DataForm {
 export function binaryHeadersOf(event: CloudEvent): Record<string, string> {
   const headers: Record<string, string> = {}
   for (const [name, value] of event.attributes)
-    if (name !== 'datacontenttype') headers[`ce-${name}`] = value.replace(/[^!#$&-~]+/g, encodeURIComponent)
+    if (name !== 'datacontenttype') headers[`ce-${name}`] = encodeHeader(value)
   const type = contentTypeOf(event)
   if (type !== undefined) headers['content-type'] = type
   return headers
+}
+
+/** A long value gets more escapes than it needs, because each replacement is slow. */
+function encodeHeader(value: string): string {
+  return value.length > 1_000 ? encodeURI(value) : value.replace(/[^!#$&-~]+/g, encodeURIComponent)
 }
 
 /** Returns the content type of a body that is the event's data. If the event names none, the data decides. */
@@ -244,7 +259,10 @@ export function parseStructured(bytes: Buffer): { attributes: Map<string, string
   const attributes = new Map<string, string>()
   const payloads = new Map<string, string>()
   const parts = splitJson(text)
+  let members = 0
   for (const quoted of parts) {
+    // Members that are null do not count as attributes.
+    if (++members > MEMBERS_MAX) throw new InvalidEvent(`an event may have at most ${MEMBERS_MAX} members`)
     const name: string = JSON.parse(quoted)
     const json = parts.next().value!
     if (name === 'data' || (name === 'data_base64' && json !== 'null')) payloads.set(name, json)

@@ -2,10 +2,12 @@
  * Checks the syntax of JSON without building its values. `JSON.parse` needs up to 30 times the size of a
  * hostile text in memory.
  *
- * Each `skip` function takes the position at which something begins, and returns the one after it, or `INVALID`.
+ * Each `skip` function takes the position at which something begins, and returns the one after it, or
+ * `INVALID`.
  */
-import type { TurnBudget } from '../../../base/clock.ts'
+
 import { isUtf8 } from 'node:buffer'
+import type { TurnBudget } from '../../../base/clock.ts'
 
 const DEPTH_MAX = 1_000
 const STEP_BYTES = 256 << 10

@@ -8,18 +8,20 @@
  * Invariants:
  * - It locks only as many records as its receivers ask for. A receiver leaves when the fetches for it have
  *   ended, because the group counts each lock as a delivery.
- * - It renews a lock only for `extend`, and while its receiver waits for memory. So the events of a dead worker come again.
+ * - It renews a lock only for `extend`, and while its receiver waits for memory. So the events of a dead
+ *   worker come again.
  * - It fetches no more while many of its records are not covered by the bus's delivery memory.
  * - A receipt is random, and ends with its lock.
  */
-import type { MemoryLease } from '../core/delivery-memory.ts'
-import { decodedBytesOf } from '../../../client/share/acquired-records.ts'
+
 import { type Timer, waitAtMost } from '../../../base/clock.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
+import { decodedBytesOf } from '../../../client/share/acquired-records.ts'
 import type { Delivery, Outcome } from '../../../client/share/held-records.ts'
 import { ShareConsumer } from '../../../client/share/share-consumer.ts'
 import { prepareShareGroup, type ShareStart } from '../../../client/share/share-start.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
+import type { MemoryLease } from '../core/delivery-memory.ts'
 import { HEADERS_MAX } from '../events/cloud-event.ts'
 
 /**
@@ -27,7 +29,9 @@ import { HEADERS_MAX } from '../events/cloud-event.ts'
  */
 const FETCH_WAIT_MS = 100
 const FETCH_BYTES = 128 << 10
-/** The size of the decoded records that one fetch keeps, and of the uncovered ones at which fetching pauses. */
+/**
+ * The size of the decoded records that one fetch keeps, and of the uncovered ones at which fetching pauses.
+ */
 const UNCOVERED_BYTES_MAX = 512 << 10
 /** The longest time for which a receiver waits for its last fetches, in case a leader hangs. */
 const DRAIN_MS = 1_000

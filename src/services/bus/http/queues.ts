@@ -13,6 +13,8 @@ import * as v from 'valibot'
 import type { Timer } from '../../../base/clock.ts'
 import type { HttpResponse, WritePart } from '../../../base/http/http.ts'
 import { hasRoomAmong } from '../../../base/owner-quota.ts'
+import { type DeferredRecords, decodedBytesOf } from '../../../client/share/acquired-records.ts'
+import type { BatchRecord } from '../../../protocol/record.ts'
 import { Operation } from '../../../security/acl.ts'
 import { ownerOf, type Principal } from '../../../security/authorizer.ts'
 import { refusal } from '../../api/failure.ts'
@@ -22,8 +24,6 @@ import { onGroup, onTopic } from '../../api/rights.ts'
 import { json } from '../../router.ts'
 import type { Bus, Host } from '../core/context.ts'
 import { DeliveryMemory, type MemoryLease } from '../core/delivery-memory.ts'
-import type { BatchRecord } from '../../../protocol/record.ts'
-import { type DeferredRecords, decodedBytesOf } from '../../../client/share/acquired-records.ts'
 import { callBroker, remote } from '../core/remote.ts'
 import { type Call, route } from '../core/route.ts'
 import { eventOf, PIECE_BYTES, structuredPiecesOf } from '../events/cloud-event.ts'
@@ -84,7 +84,12 @@ export class Queues {
     bus.host.metrics.gauge('loggerhead_events_queue_members', help, () => this.#members.size)
   }
 
-  async receive(group: string, demand: Demand, lease: MemoryLease, { principal, request }: Call): Promise<[string, Lock[]]> {
+  async receive(
+    group: string,
+    demand: Demand,
+    lease: MemoryLease,
+    { principal, request }: Call,
+  ): Promise<[string, Lock[]]> {
     const topics = [...new Set(demand.topics)].sort()
     const key = JSON.stringify([principal.user, group, topics])
     const member = this.#members.get(key) ?? (await this.#join(key, principal, group, { ...demand, topics }))
@@ -200,7 +205,10 @@ async function receive({ group }: { group: string }, call: Call, demand: Demand)
     }
   }
   const head = { status: 200, headers: { 'content-type': 'application/json; charset=utf-8' } }
-  const bytes = locks.reduce((sum, { delivery }) => sum + (delivery.deferred?.bytes ?? decodedBytesOf(delivery.record)), 0)
+  const bytes = locks.reduce(
+    (sum, { delivery }) => sum + (delivery.deferred?.bytes ?? decodedBytesOf(delivery.record)),
+    0,
+  )
   if (bytes > PIECE_BYTES) return { ...head, body: send }
   let body = ''
   await send(async piece => {
@@ -209,7 +217,11 @@ async function receive({ group }: { group: string }, call: Call, demand: Demand)
   return { ...head, body }
 }
 
-async function* responsePiecesOf(memberId: string, locks: readonly Lock[], host: Host): AsyncGenerator<string> {
+async function* responsePiecesOf(
+  memberId: string,
+  locks: readonly Lock[],
+  host: Host,
+): AsyncGenerator<string> {
   let text = '{"deliveries":['
   let loaded: { readonly from: DeferredRecords; readonly records: BatchRecord[] } | undefined
   for (const [index, { delivery, token }] of locks.entries()) {

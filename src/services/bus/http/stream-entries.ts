@@ -6,12 +6,13 @@
  *
  * Invariant: an id says that the client has got all events before that position, and none after it.
  */
-import type { ReaderMemory } from '../core/delivery-memory.ts'
+
 import type { TurnBudget } from '../../../base/clock.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { Reader } from '../../../client/reader.ts'
 import type { BatchRecord } from '../../../protocol/record.ts'
 import { refusal } from '../../api/failure.ts'
+import type { ReaderMemory } from '../core/delivery-memory.ts'
 import {
   type CloudEvent,
   eventOf,

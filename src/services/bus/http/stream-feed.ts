@@ -9,12 +9,13 @@
  * - It ends on any error, when the topic changes, and at an event that is too large for its window. Its
  *   streams then look at the topic again, and catch up within the server's memory.
  */
-import { ReaderMemory } from '../core/delivery-memory.ts'
+
 import { nextTurn, pause, type Timer } from '../../../base/clock.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import type { Principal } from '../../../security/authorizer.ts'
 import { failureOf } from '../../api/failure.ts'
 import type { Bus } from '../core/context.ts'
+import { ReaderMemory } from '../core/delivery-memory.ts'
 import type { Position } from '../events/position.ts'
 import { RUN_BYTES, type Run, RunReader } from './stream-entries.ts'
 

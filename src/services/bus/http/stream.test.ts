@@ -240,6 +240,20 @@ describe('with logins', () => {
     eve: ['DESCRIBE TOPIC t'],
   } as const
 
+  test('one user cannot take all streams', () =>
+    BusScene.play(
+      async scene => {
+        await scene.console.createTopic('t')
+        const failures = []
+        for (const user of [...Array(5).fill('ada'), 'bob'])
+          failures.push(
+            (await follow(scene, 't/stream', undefined, scene.as(user))).notices('failure').length,
+          )
+        expect(failures).toEqual([0, 0, 0, 0, 1, 0])
+      },
+      { users, settings: { 'loggerhead.events.streams.max': 5 } },
+    ))
+
   test('a stream ends when its user loses the right or is deleted, and the others go on', () =>
     BusScene.play(
       async scene => {

@@ -9,7 +9,7 @@
  * - All that a stream must remember is its position. It has one write under way, and no queue.
  * - The client has the position too. So on an error, the stream only says why, and ends.
  */
-import { ReaderMemory } from '../core/delivery-memory.ts'
+
 import { pause, type Timer } from '../../../base/clock.ts'
 import type { WritePart } from '../../../base/http/http.ts'
 import { topicErrorOf } from '../../../client/error-response.ts'
@@ -19,6 +19,7 @@ import { Operation } from '../../../security/acl.ts'
 import { failureOf } from '../../api/failure.ts'
 import { onTopic, requireRights } from '../../api/rights.ts'
 import { withClient } from '../core/context.ts'
+import { ReaderMemory } from '../core/delivery-memory.ts'
 import type { Call } from '../core/route.ts'
 import { type Condition, Filter } from '../events/filter.ts'
 import { type Position, resume } from '../events/position.ts'

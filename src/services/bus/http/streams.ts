@@ -52,7 +52,12 @@ export class Streams {
     const release = this.#open.tryTake(ownerOf(user), limit)
     if (release) return release
     host.noteLimit(LIMIT)
-    const message = limitText('this broker or this user has too many streams', LIMIT, limit, 'use another broker')
+    const message = limitText(
+      'this broker or this user has too many streams',
+      LIMIT,
+      limit,
+      'use another broker',
+    )
     throw refusal(503, 'TOO_MANY_STREAMS', message)
   }
 

@@ -6,7 +6,7 @@
  *                    ├─ sends the records
  *     client ◄───────┴────── settle ──► owner      before the last byte of the response
  */
-import { PollResponseMemory } from '../core/delivery-memory.ts'
+
 import * as v from 'valibot'
 import { type HttpResponse, queryOf, type WritePart } from '../../../base/http/http.ts'
 import { LinearPattern, PatternError } from '../../../base/linear-pattern.ts'
@@ -18,6 +18,7 @@ import { checkInput } from '../../api/input.ts'
 import { onGroup, onTopic, requireRights } from '../../api/rights.ts'
 import type { Routes } from '../../router.ts'
 import type { Bus } from '../core/context.ts'
+import { PollResponseMemory } from '../core/delivery-memory.ts'
 import { callBroker, remote } from '../core/remote.ts'
 import {
   type Call,
@@ -240,7 +241,8 @@ async function forward(operation: string, call: Call): Promise<HttpResponse> {
   const headers = { 'content-type': type, 'content-length': `${payload.length}` }
   if (receipt === undefined) return { status: 200, headers, body: payload }
   // If the receipt is lost, the records come again.
-  const report = (wasSent: boolean) => callBroker(bus, owner, settle, { key, receipt, wasSent }).catch(() => {})
+  const report = (wasSent: boolean) =>
+    callBroker(bus, owner, settle, { key, receipt, wasSent }).catch(() => {})
   const lease = bus.part(PollResponseMemory).lease(principal.user)
   if (!lease.tryResize(payload.length)) {
     await report(false)

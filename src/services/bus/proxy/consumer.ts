@@ -240,7 +240,12 @@ export class Consumer {
     const reclaim = () => {
       if (!this.#lock.isBusy && !this.#delivery) this.#stopReading()
     }
-    this.#readAhead = new ReadAhead(this.#bus, client, { user: principal.user, cursors: this.#cursors, isolation, reclaim })
+    this.#readAhead = new ReadAhead(this.#bus, client, {
+      user: principal.user,
+      cursors: this.#cursors,
+      isolation,
+      reclaim,
+    })
     // A rebalance that began meanwhile had nothing to interrupt.
     if (this.#mustAssign || this.#isClosed) this.#readAhead.close()
     return this.#readAhead

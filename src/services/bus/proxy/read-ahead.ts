@@ -4,8 +4,7 @@
  * Invariant: a record stays in the buffer, and the position of its partition stays before it, until `advance`
  * says that the client has it.
  */
-import { payloadBytesOf } from '../../../protocol/record.ts'
-import { DeliveryMemory, type MemoryLease, ReaderMemory } from '../core/delivery-memory.ts'
+
 import { waitAtMost } from '../../../base/clock.ts'
 import type { FetchedRecord } from '../../../client/fetched-records.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
@@ -13,7 +12,9 @@ import type { Isolation } from '../../../client/offsets.ts'
 import { type ReadBatch, Reader } from '../../../client/reader.ts'
 import { keyOf, type TopicPartition } from '../../../client/topic-partition.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
+import { payloadBytesOf } from '../../../protocol/record.ts'
 import type { Bus, Host } from '../core/context.ts'
+import { DeliveryMemory, type MemoryLease, ReaderMemory } from '../core/delivery-memory.ts'
 
 /** The place of an instance in a partition. An offset is undefined until it is known. */
 export interface Cursor extends TopicPartition {
@@ -67,10 +68,12 @@ export class ReadAhead {
     this.#cursors = cursors
     this.#lease = bus.part(DeliveryMemory).lease(user, reclaim)
     const memory = new ReaderMemory(bus, user)
-    memory.run(this.#closing.signal, () => this.#fill(isolation, memory)).catch(error => {
-      this.failure = error
-      this.#onRecords()
-    })
+    memory
+      .run(this.#closing.signal, () => this.#fill(isolation, memory))
+      .catch(error => {
+        this.failure = error
+        this.#onRecords()
+      })
   }
 
   get #isClosed(): boolean {
@@ -113,7 +116,10 @@ export class ReadAhead {
 
   async #fill(isolation: Isolation, { mayRetain }: ReaderMemory): Promise<void> {
     const buffered = new Map(this.#records.map(({ cursor, nextOffset }) => [cursor, nextOffset]))
-    const positions = Array.from(this.#cursors.values(), cursor => ({ ...cursor, offset: buffered.get(cursor) ?? cursor.position! }))
+    const positions = Array.from(this.#cursors.values(), cursor => ({
+      ...cursor,
+      offset: buffered.get(cursor) ?? cursor.position!,
+    }))
     this.#reader = new Reader(this.#client, positions, { ...FETCH, isolation, mayRetain })
     for await (const batch of this.#reader.batches()) {
       this.#add(batch)

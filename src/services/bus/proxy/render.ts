@@ -4,10 +4,11 @@
  * Invariant: no record is skipped. A response ends before a record that does not have the instance's format,
  * and the next poll fails at it.
  */
-import type { TurnBudget } from '../../../base/clock.ts'
-import { PIECE_BYTES, slicesOf } from '../events/cloud-event.ts'
+
 import { isUtf8 } from 'node:buffer'
+import type { TurnBudget } from '../../../base/clock.ts'
 import type { Decoding } from '../../../client/records/record-codec.ts'
+import { PIECE_BYTES, slicesOf } from '../events/cloud-event.ts'
 import { isJson, isJsonInSteps } from '../events/is-json.ts'
 import { type Call, type Format, proxyError } from './call.ts'
 import type { BufferedRecord } from './read-ahead.ts'

@@ -1,8 +1,9 @@
 /**
  * Carries the events of one subscription to its sink and to its dead letters, and notes the last attempts.
  */
-import { payloadBytesOf } from '../../../protocol/record.ts'
+
 import { createTopics, settle } from '../../../client/topics.ts'
+import { payloadBytesOf } from '../../../protocol/record.ts'
 import { type Bus, withClient } from '../core/context.ts'
 import { SharedProducer } from '../core/shared-producer.ts'
 import { eventOf, PIECE_BYTES } from '../events/cloud-event.ts'

@@ -13,11 +13,12 @@
  * - With `ordering`, a cursor has one event under way, including its retries.
  * - Memory has a window of new events, and a few retries. Of the other retries it has only an index.
  */
-import { payloadBytesOf } from '../../../protocol/record.ts'
+
 import { Heap } from '../../../base/heap.ts'
 import { Queue } from '../../../base/queue.ts'
 import type { Random } from '../../../base/random.ts'
 import { TokenBucket } from '../../../base/token-bucket.ts'
+import { payloadBytesOf } from '../../../protocol/record.ts'
 import { CircuitBreaker } from './circuit-breaker.ts'
 import { type Cursor, firstOf, type PlacedRecord, type Retry, retryIdOf, type Task } from './cursor.ts'
 import type { SinkResponse } from './sender.ts'
@@ -160,7 +161,11 @@ export class Delivery {
   /** Returns whether a new event would be sent now. */
   hasDemand(now: number): boolean {
     const { concurrency } = this.policy
-    return !this.isFull && this.#requests < Math.min(concurrency, this.breaker.limit) && this.#allowedAt(now) <= now
+    return (
+      !this.isFull &&
+      this.#requests < Math.min(concurrency, this.breaker.limit) &&
+      this.#allowedAt(now) <= now
+    )
   }
 
   /** Starts what may start now. Returns the time at which more may, unless another input comes first. */

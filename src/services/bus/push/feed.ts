@@ -4,7 +4,7 @@
  *
  * Invariant: a cursor gets each record once and in order, and only those of the topic with its id.
  */
-import { ReaderMemory } from '../core/delivery-memory.ts'
+
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { readBounds } from '../../../client/offsets.ts'
 import { type ReadBatch, Reader } from '../../../client/reader.ts'
@@ -14,6 +14,7 @@ import type { BatchRecord } from '../../../protocol/record.ts'
 import type { Principal } from '../../../security/authorizer.ts'
 import { failureOf } from '../../api/failure.ts'
 import type { Bus, Host } from '../core/context.ts'
+import { ReaderMemory } from '../core/delivery-memory.ts'
 import { HEADERS_MAX } from '../events/cloud-event.ts'
 import type { Cursor, PlacedRecord } from './cursor.ts'
 

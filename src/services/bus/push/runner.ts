@@ -8,7 +8,7 @@
  * - No request and no dead letter has an event that the subscription's user may not read at that moment.
  * - After `stop`, nothing is sent, and a late response changes nothing.
  */
-import { DeliveryMemory, type MemoryLease } from '../core/delivery-memory.ts'
+
 import type { Timer } from '../../../base/clock.ts'
 import { commitOffsets } from '../../../client/group-offsets.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
@@ -17,6 +17,7 @@ import { Operation } from '../../../security/acl.ts'
 import { failureOf } from '../../api/failure.ts'
 import { lackTextOf, onTopic } from '../../api/rights.ts'
 import { type Bus, type Host, withClient } from '../core/context.ts'
+import { DeliveryMemory, type MemoryLease } from '../core/delivery-memory.ts'
 import type { Store } from '../state/store.ts'
 import { Courier } from './courier.ts'
 import { firstOf, positionOf, remainingOf, type Task } from './cursor.ts'
@@ -266,7 +267,11 @@ export class Runner {
     const lease = this.#memory.lease(this.definition.principal.user)
     if (task.record) lease.resize(task.bytes)
     // Reading it from the log makes a copy. A signal of its own avoids Node's warning about many listeners.
-    else if (!lease.tryResize(2 * task.bytes) && !(await lease.acquire(2 * task.bytes, AbortSignal.any([this.#stopping.signal])))) return
+    else if (
+      !lease.tryResize(2 * task.bytes) &&
+      !(await lease.acquire(2 * task.bytes, AbortSignal.any([this.#stopping.signal])))
+    )
+      return
     await work().finally(() => lease.resize(0))
   }
 

@@ -6,9 +6,9 @@ test('the signature is the one in the test vector of Standard Webhooks, once for
   const secret = 'whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw'
   const body = Buffer.from('{"test": 2432232314}')
   const expected = 'v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE='
-  expect(new WebhookSigner([secret, secret], 'msg_p5jXN8AQM9LWM0D4loKWxJek', 1_614_265_330).update(body).digest()).toBe(
-    `${expected} ${expected}`,
-  )
+  expect(
+    new WebhookSigner([secret, secret], 'msg_p5jXN8AQM9LWM0D4loKWxJek', 1_614_265_330).update(body).digest(),
+  ).toBe(`${expected} ${expected}`)
 })
 
 test('a secret is whsec_ and 24 to 64 bytes in base64', () => {

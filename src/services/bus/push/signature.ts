@@ -39,7 +39,9 @@ export class WebhookSigner {
   readonly #hmacs
 
   constructor(secrets: readonly string[], id: string, seconds: number) {
-    this.#hmacs = secrets.map(secret => crypto().createHmac('sha256', keyOf(secret)).update(`${id}.${seconds}.`))
+    this.#hmacs = secrets.map(secret =>
+      crypto().createHmac('sha256', keyOf(secret)).update(`${id}.${seconds}.`),
+    )
   }
 
   update(piece: Uint8Array): this {

@@ -6,18 +6,19 @@
  *     binary       the data of the event      in `ce-` headers, which the signature does not cover
  *     raw          the data of the event      left out
  */
-import { bufferOf } from '../../../base/http/http-exchange.ts'
+
 import type { TurnBudget } from '../../../base/clock.ts'
 import { isValidHeader } from '../../../base/http/http-client.ts'
+import { bufferOf } from '../../../base/http/http-exchange.ts'
 import {
   binaryHeadersOf,
   type CloudEvent,
   contentTypeOf,
+  isLargeEvent,
   STRUCTURED_TYPE,
+  slicesOf,
   structuredOf,
   structuredPiecesOf,
-  isLargeEvent,
-  slicesOf,
 } from '../events/cloud-event.ts'
 import type { SinkRequest } from './sender.ts'
 import { WebhookSigner } from './signature.ts'
@@ -41,7 +42,13 @@ export interface SinkTarget {
 }
 
 /** Returns the request for one attempt. Each attempt needs its own, because the time is signed. */
-export async function sinkRequestOf(target: SinkTarget, id: string, event: CloudEvent, nowMs: number, budget: Pick<TurnBudget, 'pause'>): Promise<SinkRequest> {
+export async function sinkRequestOf(
+  target: SinkTarget,
+  id: string,
+  event: CloudEvent,
+  nowMs: number,
+  budget: Pick<TurnBudget, 'pause'>,
+): Promise<SinkRequest> {
   const { sink, format, secrets } = target
   const seconds = Math.floor(nowMs / 1_000)
   const signer = new WebhookSigner(secrets, id, seconds)
@@ -71,9 +78,15 @@ export async function sinkRequestOf(target: SinkTarget, id: string, event: Cloud
   return { url: sink, headers, body }
 }
 
-async function* bodyPiecesOf(event: CloudEvent, format: SinkTarget['format'], budget: Pick<TurnBudget, 'pause'>): AsyncGenerator<Buffer> {
+async function* bodyPiecesOf(
+  event: CloudEvent,
+  format: SinkTarget['format'],
+  budget: Pick<TurnBudget, 'pause'>,
+): AsyncGenerator<Buffer> {
   await budget.pause()
-  for (const piece of format === 'structured' ? structuredPiecesOf(event) : slicesOf(event.data ?? NO_BYTES)) {
+  for (const piece of format === 'structured'
+    ? structuredPiecesOf(event)
+    : slicesOf(event.data ?? NO_BYTES)) {
     yield bufferOf(piece)
     await budget.pause()
   }

@@ -59,7 +59,10 @@ test('delivers the matching, committed events after the PUT, signed, and shows n
       const signature = new WebhookSigner(
         secrets,
         headers['webhook-id']!,
-        Number(headers['webhook-timestamp'])).update(body).digest()
+        Number(headers['webhook-timestamp']),
+      )
+        .update(body)
+        .digest()
       expect(headers).toMatchObject({ 'webhook-signature': signature, token: 'sesame' })
     }
     const reads = [SUBSCRIPTIONS, BILLING, `${BILLING}/attempts`].map(path => bus.fetch(`GET ${path}`))

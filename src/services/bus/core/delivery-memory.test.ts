@@ -1,0 +1,153 @@
+/** @module-tag system */
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { PushScene, SUBSCRIPTIONS } from '../../../../test/support/push-scene.ts'
+import { Produce } from '../../../protocol/messages/produce.ts'
+import { buildBatch } from '../../../protocol/record.ts'
+
+const VALUE = 'v'.repeat(300_000)
+const READERS = Array.from({ length: 8 }, (_, index) => `r${index}`)
+const PROXY = { 'content-type': 'application/vnd.kafka.v2+json' }
+const settings = { 'loggerhead.events.delivery.memory.bytes': 1 << 20 }
+/** The limit has room for three values, and one more may be on its way. */
+const VALUES_MAX = 4
+
+setFlagsFromString('--expose-gc')
+const collectGarbage = runInNewContext('gc')
+
+/**
+ * Writes batches that inflate to one `VALUE`. Returns a function that counts the inflated copies in memory.
+ */
+async function produce({ cluster }: PushScene, batches: number): Promise<() => Promise<number>> {
+  const zlib = process.getBuiltinModule('node:zlib')
+  const outputs: WeakRef<ArrayBufferLike>[] = []
+  // Virtual time does not wait for Node's thread pool.
+  const spy = vi.spyOn(zlib, 'zstdDecompress').mockImplementation((bytes, options, done) => {
+    const output = zlib.zstdDecompressSync(bytes, options)
+    outputs.push(new WeakRef(output.buffer))
+    done(null, output)
+  })
+  onTestFinished(() => spy.mockRestore())
+  await cluster.client.requireTopic('orders')
+  const leader = await cluster.client.toLeader(cluster.client.view.findPartition('orders', 0)!.leader)
+  for (let count = 0; count < batches; count++) {
+    const records = buildBatch([{ value: VALUE, timestamp: cluster.client.clock.wall() }], {
+      compression: 'zstd',
+    })
+    const topic = {
+      name: 'orders',
+      topicId: cluster.client.view.topicIdOf('orders'),
+      partitionData: [{ index: 0, records }],
+    }
+    await leader.request(Produce, { acks: -1, timeoutMs: 5_000, topicData: [topic] })
+  }
+  return async () => {
+    expect(outputs.length).toBeGreaterThan(READERS.length)
+    spy.mockClear()
+    await cluster.pause(1)
+    collectGarbage()
+    return outputs.filter(output => output.deref()).length
+  }
+}
+
+async function leasedBytes({ cluster }: PushScene): Promise<number> {
+  return Number(/^loggerhead_events_delivery_bytes (\d+)/m.exec(await cluster.brokers.get(1)!.metrics())![1])
+}
+
+test('subscriptions that cannot deliver share a bound, give way to another, and lose nothing', () =>
+  PushScene.play(
+    async scene => {
+      const { bus, cluster } = scene
+      for (const name of READERS) {
+        await scene.put({}, name)
+        await bus.fetch(`POST ${SUBSCRIPTIONS}/${name}/pause`)
+      }
+      const countCopies = await produce(scene, 2)
+      await cluster.pause(500)
+      expect(await countCopies()).toBeLessThanOrEqual(VALUES_MAX)
+      await scene.put({ from: 'earliest' })
+      await cluster.until(() => scene.accepted.length === 2)
+      for (const name of READERS) await bus.fetch(`POST ${SUBSCRIPTIONS}/${name}/resume`)
+      await cluster.pause(20_000)
+      expect(scene.accepted.filter(body => body === VALUE).length).toBe(2 + 2 * READERS.length)
+      expect([await countCopies(), await leasedBytes(scene)]).toEqual([0, 0])
+    },
+    { settings },
+  ))
+
+test('retries of large events wait for memory', () =>
+  PushScene.play(
+    async scene => {
+      const { cluster, sink } = scene
+      for (const name of READERS) await scene.put({ retry: ['1h', '1s'], timeout: '2s' }, name)
+      scene.respond = () => 500
+      await produce(scene, 1)
+      await cluster.until(() => sink.requests.length === READERS.length)
+      scene.respond = () => 'hang'
+      for (const name of READERS) await scene.bus.fetch(`POST ${SUBSCRIPTIONS}/${name}/retry`)
+      await cluster.pause(1_000)
+      expect(sink.requests.length - READERS.length).toBeLessThanOrEqual(VALUES_MAX)
+      scene.respond = () => 200
+      await cluster.until(() => scene.accepted.length === READERS.length)
+    },
+    { settings },
+  ))
+
+test('idle consumer instances share a bound, and each gets every record once', () =>
+  PushScene.play(
+    async scene => {
+      const { bus } = scene
+      const countCopies = await produce(scene, 2)
+      const next = async (name: string): Promise<number> => {
+        const { json } = await bus.fetch(`GET /consumers/${name}/instances/i/records`)
+        if (json.length === 0) return next(name)
+        expect(atob(json[0].value) === VALUE).toBe(true)
+        return json[0].offset
+      }
+      for (const name of READERS) {
+        await bus.fetch(`POST /consumers/${name}`, { name: 'i', 'auto.offset.reset': 'earliest' }, PROXY)
+        await bus.fetch(
+          `POST /consumers/${name}/instances/i/assignments`,
+          { partitions: [{ topic: 'orders', partition: 0 }] },
+          PROXY,
+        )
+        expect(await next(name)).toBe(0)
+      }
+      expect(await countCopies()).toBeLessThanOrEqual(VALUES_MAX)
+      for (const name of READERS) expect(await next(name)).toBe(1)
+    },
+    { settings },
+  ))
+
+test('a queue keeps large records compressed until it sends them, and the wait costs no delivery', () =>
+  PushScene.play(
+    async scene => {
+      const { bus, cluster } = scene
+      const countCopies = await produce(scene, 2)
+      const demand = { topics: ['orders'], from: 'earliest', max: 2 }
+      const unread = await Promise.all(
+        READERS.map(name => bus.open(`POST /events/v1/queues/${name}/receive`, demand)),
+      )
+      await cluster.pause(8_000)
+      expect(await countCopies()).toBeLessThanOrEqual(VALUES_MAX)
+      expect(await leasedBytes(scene)).toBeLessThanOrEqual(VALUES_MAX * VALUE.length)
+      for (const { body } of await Promise.all(unread.map(exchange => exchange.whole()))) {
+        const [first, second] = JSON.parse(String(body)).deliveries
+        expect([first.deliveryCount, second.offset, second.event.data === VALUE]).toEqual([1, 1, true])
+      }
+      expect(await leasedBytes(scene)).toBe(0)
+    },
+    { settings: { ...settings, 'group.share.record.lock.duration.ms': 2_000 } },
+  ))
+
+test('streams that catch up and are not read share a bound', () =>
+  PushScene.play(
+    async scene => {
+      const countCopies = await produce(scene, 3)
+      for (const _ of READERS) await scene.bus.open('GET /events/v1/topics/orders/stream?from=earliest')
+      await scene.cluster.pause(2_000)
+      expect(await countCopies()).toBeLessThanOrEqual(VALUES_MAX)
+    },
+    { settings },
+  ))
