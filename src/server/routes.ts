@@ -35,6 +35,8 @@ const PROMETHEUS_TEXT = 'text/plain; version=0.0.4; charset=utf-8'
 
 /** Returns the handler of all these paths. */
 export function healthRoutes(sources: Sources): HttpHandler {
+  // Scrapes that overlap share their text, and all get it in the same turn.
+  const encoded = new WeakMap<Promise<string>, Buffer>()
   const own = router({
     async 'GET /health/live'() {
       const { status, isLive } = sources.health()
@@ -46,10 +48,12 @@ export function healthRoutes(sources: Sources): HttpHandler {
     },
     async 'GET /metrics'(request) {
       await sources.authorize(request)
-      const text = await sources.metrics()
-      return text === undefined
-        ? json(503, { error: 'the broker is starting' })
-        : { status: 200, headers: { 'content-type': PROMETHEUS_TEXT }, body: text }
+      const rendering = sources.metrics()
+      if (!rendering) return json(503, { error: 'the broker is starting' })
+      const text = await rendering
+      const body = encoded.get(rendering) ?? Buffer.from(text)
+      encoded.set(rendering, body)
+      return { status: 200, headers: { 'content-type': PROMETHEUS_TEXT }, body }
     },
   })
   return request => sources.askService(request) ?? own(request)

@@ -43,11 +43,13 @@ export function* httpRequestsOf(route: HttpRoute, { ports, login }: Target): Gen
   const path = optionalNames([], line.match(/(?<=:)\w+/g) ?? [])
   const shape = objectShape({ path, query, headers, ...(body && { body }) })
   const valid = () => messageOf(route, shape.example as Parts, login)
+  // The cost of the largest heads is that of HPACK, which is the same for all routes.
+  const hasLargeHeads = (field: string) => line === 'GET /:path' || field === 'many parameters'
   const requestOf = (name: string, changes: (() => Partial<HttpMessage>)[]) =>
     series(
       `${port} ${line}`,
       name,
-      changes.map(change => () => overHttp(ports[port]!, { ...valid(), ...change() })),
+      changes.map(change => () => overHttp(ports[port]!, { ...valid(), ...change() }, hasLargeHeads(name))),
     )
   yield requestOf('valid', [valid])
   yield requestOf(
@@ -56,9 +58,12 @@ export function* httpRequestsOf(route: HttpRoute, { ports, login }: Target): Gen
   )
   if (body) {
     bodies ??= BODIES.map(build => Buffer.from(build()))
+    // A parser of JSON refuses XML at its first byte, and the other way round.
+    const isXml = String(valid().body).startsWith('<')
+    const isJson = port !== 's3'
     yield requestOf(
       'degenerate bodies',
-      bodies.map(bytes => () => ({ body: bytes })),
+      bodies.filter(bytes => (bytes.toString('latin1', 0, 1) === '<' ? !isJson : !isXml)).map(bytes => () => ({ body: bytes })),
     )
     const padded = (count: number) => () => ({
       body: Buffer.from(String(valid().body).replace(/^\{(?=")/, `{"unknown":[${'{},'.repeat(count)}{}],`)),

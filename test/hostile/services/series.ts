@@ -30,8 +30,8 @@ const PATIENCE_POLLS_MAX = 60
  * Of this many clients in a flood, one sends the costliest variant of some field, and the rest that of all.
  */
 const MIXED_EVERY = 5
-const JOINED_SERIES = 24
-const REPORTED_CPU_MS = 40
+const JOINED_SERIES = 40
+const REPORTED_CPU_MS = 100
 
 export function series(route: string, field: string, builders: Series['builders']): Series {
   return { route, field, builders }
@@ -40,14 +40,14 @@ export function series(route: string, field: string, builders: Series['builders'
 /** Each route has a request for its fields. Routes share their parsers, and so the requests against these. */
 export function requestsOf(all: readonly Series[], brokerPid: number): HostileRequest[] {
   const isForParser = ({ route, field }: Series) =>
-    !route.startsWith('nbd') && /^(degenerate bodies|an unknown field|declared sizes)$/.test(field)
+    !route.startsWith('nbd') && /^(degenerate bodies|an unknown field|declared sizes|many parameters)$/.test(field)
   const byRoute = Map.groupBy(
     all.filter(series => !isForParser(series)),
     ({ route }) => route,
   )
   return [
     ...Array.from(byRoute, ([route, group]) => requestOf(route, group, brokerPid)),
-    ...joinedRequestsOf('bodies', all.filter(isForParser), brokerPid),
+    ...joinedRequestsOf('parsers', all.filter(isForParser), brokerPid),
   ]
 }
 

@@ -20,7 +20,7 @@ const HTTP1_HEAD_BYTES_MAX = 16 << 10
 const HTTP2_HEAD_BYTES_MAX = 63 << 10
 
 /** Uses HTTP/1.1, unless only HTTP/2 has room for the headers. */
-export function overHttp(port: number, message: HttpMessage): Send | undefined {
+export function overHttp(port: number, message: HttpMessage, mayUseHttp2 = true): Send | undefined {
   const { method, url, body } = message
   const headers = {
     host: 'localhost',
@@ -31,7 +31,7 @@ export function overHttp(port: number, message: HttpMessage): Send | undefined {
   const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`)
   const head = `${method} ${url} HTTP/1.1\r\n${lines.join('')}\r\n`
   if (head.length > HTTP2_HEAD_BYTES_MAX) return undefined
-  if (head.length > HTTP1_HEAD_BYTES_MAX) return overHttp2(port, message)
+  if (head.length > HTTP1_HEAD_BYTES_MAX) return mayUseHttp2 ? overHttp2(port, message) : undefined
   return (signal, reads) =>
     new Promise((resolve, reject) => {
       const socket = openSocket(port, signal).on('close', () => resolve())

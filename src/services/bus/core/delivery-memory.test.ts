@@ -100,7 +100,7 @@ test('idle consumer instances share a bound, and each gets every record once', (
       const { bus } = scene
       const countCopies = await produce(scene, 2)
       const next = async (name: string): Promise<number> => {
-        const { json } = await bus.fetch(`GET /consumers/${name}/instances/i/records`)
+        const { json } = await bus.fetch(`GET /consumers/${name}/instances/i/records?max_bytes=1`)
         if (json.length === 0) return next(name)
         expect(atob(json[0].value) === VALUE).toBe(true)
         return json[0].offset
