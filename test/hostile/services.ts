@@ -134,6 +134,12 @@ async function portsOf({ logFile }: ProbedBroker): Promise<Target['ports']> {
 /** Orders requests so that the large state lasts as long as possible. */
 function readsFirst(requests: readonly HostileRequest[]): HostileRequest[] {
   const rankOf = ({ name }: HostileRequest) =>
-    /GET|HEAD|READ|\/[Rr]ange/.test(name) ? 0 : /delete|remove/i.test(name) ? 2 : 1
+    /delete|remove/i.test(name)
+      ? 3
+      : name.endsWith('parsers')
+        ? 2
+        : /GET|HEAD|READ|\/[Rr]ange/.test(name)
+          ? 0
+          : 1
   return requests.toSorted((a, b) => rankOf(a) - rankOf(b))
 }

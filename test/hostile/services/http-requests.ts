@@ -44,12 +44,12 @@ export function* httpRequestsOf(route: HttpRoute, { ports, login }: Target): Gen
   const shape = objectShape({ path, query, headers, ...(body && { body }) })
   const valid = () => messageOf(route, shape.example as Parts, login)
   // The cost of the largest heads is that of HPACK, which is the same for all routes.
-  const hasLargeHeads = (field: string) => line === 'GET /:path' || field === 'many parameters'
+  const hasLargeHeads = line === 'GET /:path'
   const requestOf = (name: string, changes: (() => Partial<HttpMessage>)[]) =>
     series(
       `${port} ${line}`,
       name,
-      changes.map(change => () => overHttp(ports[port]!, { ...valid(), ...change() }, hasLargeHeads(name))),
+      changes.map(change => () => overHttp(ports[port]!, { ...valid(), ...change() }, hasLargeHeads)),
     )
   yield requestOf('valid', [valid])
   yield requestOf(
@@ -63,7 +63,9 @@ export function* httpRequestsOf(route: HttpRoute, { ports, login }: Target): Gen
     const isJson = port !== 's3'
     yield requestOf(
       'degenerate bodies',
-      bodies.filter(bytes => (bytes.toString('latin1', 0, 1) === '<' ? !isJson : !isXml)).map(bytes => () => ({ body: bytes })),
+      bodies
+        .filter(bytes => (bytes.toString('latin1', 0, 1) === '<' ? !isJson : !isXml))
+        .map(bytes => () => ({ body: bytes })),
     )
     const padded = (count: number) => () => ({
       body: Buffer.from(String(valid().body).replace(/^\{(?=")/, `{"unknown":[${'{},'.repeat(count)}{}],`)),

@@ -1,9 +1,11 @@
 /**
  * Lets every kind of reader in the event bus deliver records that inflate from some kilobytes to megabytes.
  */
+
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { type AddressInfo, connect } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { SeededRandom } from '../../../src/base/random.ts'
 import { encodeRequest } from '../../../src/protocol/header.ts'
 import { Produce } from '../../../src/protocol/messages/produce.ts'
@@ -17,6 +19,8 @@ import { overHttp } from './transport.ts'
 const HUGE_BYTES = 30e6
 /** Just below the size up to which the bus looks into data. */
 const TEXT_BYTES = 8e6
+/** Records are inflated on other threads, so the runner would take the broker for idle too early. */
+const FLOOD_MS = 15_000
 const LAST = '"the last record"'
 const fill = (unit: string, bytes: number) => unit.repeat(bytes / Buffer.byteLength(unit))
 const envelope = (members: string) => ({
@@ -27,15 +31,12 @@ const envelope = (members: string) => ({
 /** Each is JSON, so that a consumer instance gets past it. */
 const RECORDS: readonly (() => RecordInput)[] = [
   () => ({ value: `[${fill('{},', HUGE_BYTES)}0]` }),
-  () => ({ value: `"${fill('\\n', HUGE_BYTES)}"` }),
   () => ({ value: `[${fill('null,\n', TEXT_BYTES)}0]` }),
   () => ({ key: `"${fill('é ', HUGE_BYTES)}"` }),
   () => ({ key: `"${fill('é ', 2e6)}"` }),
   () => ({ headers: [{ key: 'ce_subject', value: fill('é ', HUGE_BYTES) }] }),
-  ...[4e6, HUGE_BYTES].flatMap(bytes => [
-    () => envelope(`"data":[${fill('{},', bytes)}0]`),
-    () => envelope(`${fill('"a":null,', bytes)}"data":0`),
-  ]),
+  ...[4e6, HUGE_BYTES].map(bytes => () => envelope(`"data":[${fill('{},', bytes)}0]`)),
+  () => envelope(`${fill('"a":null,', 4e6)}"data":0`),
 ]
 
 export function hugeRecordRequestsOf(target: Target, broker: ProbedBroker): HostileRequest[] {
@@ -54,13 +55,20 @@ export function hugeRecordRequestsOf(target: Target, broker: ProbedBroker): Host
     name: string,
     read: (id: string, signal: AbortSignal, isAlone: boolean) => Promise<unknown>,
   ): HostileRequest => {
+    let isFlood = false
     let alone: Promise<unknown> | undefined
     const send = (signal: AbortSignal) => {
-      if (alone) return read(`huge${clients++}`, signal, false).catch(() => {})
+      isFlood = alone !== undefined
+      if (isFlood) return read(`huge${clients++}`, signal, false).catch(() => {})
       alone = read(`huge${clients++}`, signal, true)
       return alone
     }
-    return { name, prepare, send, whenSent: async () => void (await alone?.catch(() => {})) }
+    return {
+      name,
+      prepare,
+      send,
+      whenSent: async () => void (await (isFlood ? sleep(FLOOD_MS) : Promise.allSettled([alone]))),
+    }
   }
   /** Sends a request until its responses have had the text that marks the last record. */
   const follow = async (

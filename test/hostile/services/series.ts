@@ -40,7 +40,8 @@ export function series(route: string, field: string, builders: Series['builders'
 /** Each route has a request for its fields. Routes share their parsers, and so the requests against these. */
 export function requestsOf(all: readonly Series[], brokerPid: number): HostileRequest[] {
   const isForParser = ({ route, field }: Series) =>
-    !route.startsWith('nbd') && /^(degenerate bodies|an unknown field|declared sizes|many parameters)$/.test(field)
+    !/^nbd|delete/i.test(route) &&
+    /^(degenerate bodies|an unknown field|declared sizes|many parameters)$/.test(field)
   const byRoute = Map.groupBy(
     all.filter(series => !isForParser(series)),
     ({ route }) => route,
