@@ -29,7 +29,7 @@ export interface BlobReplicaOptions extends Pick<GarbageCollectorOptions, 'clean
   readonly clock: Clock
   readonly turnBudget: TurnBudget
   /** Limits the `listings` of all replicas, and with them their memory and their part of a turn. */
-  readonly listingSlots: Semaphore
+  readonly runListing: (list: () => Promise<unknown>) => Promise<unknown>
   readonly readSlots: Semaphore
 }
 
@@ -47,7 +47,7 @@ export class BlobReplica {
   readonly #views: OpenViews
   readonly #runner: CommandRunner
   readonly #collector: GarbageCollector
-  readonly #listingSlots: Semaphore
+  readonly #runListing: BlobReplicaOptions['runListing']
   #applying: Promise<void> | undefined
 
   private constructor(options: BlobReplicaOptions, index: BlobIndex) {
@@ -56,7 +56,7 @@ export class BlobReplica {
     this.index = index
     this.#machine = machine
     this.#log = log
-    this.#listingSlots = options.listingSlots
+    this.#runListing = options.runListing
     this.#views = new OpenViews(clock)
     this.#collector = new GarbageCollector({ ...parts, views: this.#views })
     const applyPart: BlobIndex['apply'] = async part => {
@@ -114,7 +114,7 @@ export class BlobReplica {
     const run = async (name: string, input: unknown) =>
       find<View>(this.#machine.queries, name)(view, input as never)
     const read = (name: string, input: unknown) =>
-      this.#machine.listings?.has(name) ? this.#listingSlots.run(() => run(name, input)) : run(name, input)
+      this.#machine.listings?.has(name) ? this.#runListing(() => run(name, input)) : run(name, input)
     return { read, close: this.#views.add(view) }
   }
 }

@@ -5,8 +5,10 @@
  * Invariant: few bytes of calls are on their way to a broker at any time. They share a link with Raft, whose
  * messages must not wait for them.
  */
+
 import { BufferPool } from '../../base/buffer-pool.ts'
 import { Semaphore } from '../../base/semaphore.ts'
+import { TurnQueue } from '../../base/turn-queue.ts'
 import type { BlobLog, BlobLogs, BlobMachine } from '../../blob-log/blob-log.ts'
 import { BlobReplica } from '../../blob-log/blob-replica.ts'
 import {
@@ -45,6 +47,7 @@ export class Blobs {
   readonly #engines: BlobEngines
   readonly #pool = new BufferPool(POOL_BYTES)
   readonly #listingSlots = new Semaphore(LISTINGS_MAX)
+  #listingTurns: TurnQueue | undefined
   readonly #readSlots = new Semaphore(READS_MAX)
   /** By the id of their topic. */
   readonly #hosted = new Map<string, HostedReplica>()
@@ -84,7 +87,7 @@ export class Blobs {
       cleaner,
       clock,
       turnBudget,
-      listingSlots: this.#listingSlots,
+      runListing: list => this.#runListing(list),
       readSlots: this.#readSlots,
     }).catch(async error => {
       await release()
@@ -138,6 +141,16 @@ export class Blobs {
   serve({ body }: PeerRequest): Promise<Buffer> {
     const { head, value } = decodeRequest(body)
     return encodeResponse(this.#serve(head.topicId, head, value))
+  }
+
+  #runListing(list: () => Promise<unknown>): Promise<unknown> {
+    return this.#listingSlots.run(async () => {
+      const page = await list()
+      // The caller encodes the page next, and listings that have begun together end together.
+      this.#listingTurns ??= new TurnQueue(this.#context.clock)
+      await this.#listingTurns.yield()
+      return page
+    })
   }
 
   /**
