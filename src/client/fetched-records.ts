@@ -6,7 +6,7 @@
  */
 import { Compression } from '../protocol/compression.ts'
 import { KafkaError } from '../protocol/errors.ts'
-import type { Inflater } from '../protocol/inflater.ts'
+import type { InflateBudget, Inflater } from '../protocol/inflater.ts'
 import { findOtherMagic } from '../protocol/other-formats.ts'
 import {
   type BatchRecord,
@@ -49,6 +49,7 @@ export interface DecodeLimits {
   readonly headersMax?: number | undefined
   /** Paces the work inside a broker. Without it, each batch is decoded synchronously. */
   readonly inflater?: Inflater | undefined
+  readonly budget?: InflateBudget
 }
 
 /** A part ends when it has this many records and headers, or this many bytes after decompression. */
@@ -142,7 +143,7 @@ class BatchDecoder {
         await inflater.linger(this.#closed.promise)
         this.#opened = undefined
       }
-      inflater.open(this.#bytes, this.#at, use).catch(reject)
+      inflater.open(this.#bytes, this.#at, use, this.#limits.budget).catch(reject)
     })
   }
 

@@ -10,6 +10,7 @@
 
 import { isError } from '../base/built-ins.ts'
 import { ErrorCode, KafkaError } from '../protocol/errors.ts'
+import type { InflateBudget } from '../protocol/inflater.ts'
 import { Fetch } from '../protocol/messages/fetch.ts'
 import { copyOfRecord, payloadBytesOf } from '../protocol/record.ts'
 import type { DecodedResponseOf } from '../protocol/schema.ts'
@@ -105,6 +106,13 @@ export class Reader {
   /** The request to each broker that is pending, or whose response waits in `#arrivals`. */
   readonly #busy = new Map<number, Pending>()
   readonly #arrivals: Arrival[] = []
+  /** Cancels the decompression of a batch that has waited until after `stop`. */
+  readonly #budget: InflateBudget = {
+    flow: '',
+    requireLeft: () => {
+      if (this.#isStopped) throw new Error('the reader has stopped')
+    },
+  }
   #responseBytes = 0
   #inflatedBytes = 0
   #pauses: Pauses | undefined
@@ -255,7 +263,11 @@ export class Reader {
   async *#advance(progress: Progress, part: PartitionResponse): AsyncGenerator<ReadBatch, void> {
     const { topic, partition, endOffset } = progress
     const { records: bytes, abortedTransactions, logStartOffset, lastStableOffset, highWatermark } = part
-    const limits = { headersMax: this.#options.headersMax, inflater: this.#client.inflater }
+    const limits = {
+      headersMax: this.#options.headersMax,
+      inflater: this.#client.inflater,
+      budget: this.#budget,
+    }
     const parts = readFetched(bytes!, progress.offset, abortedTransactions ?? [], limits)
     try {
       for await (const found of parts) {
@@ -277,7 +289,7 @@ export class Reader {
         if (nextOffset === endOffset || this.#isStopped) return
       }
     } catch (error) {
-      this.#drop(progress, error)
+      if (!this.#isStopped) this.#drop(progress, error)
     }
   }
 

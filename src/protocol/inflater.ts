@@ -79,7 +79,12 @@ export class Inflater {
   }
 
   /** Does the same as `inflate` for the stored batch at a position. */
-  async open<T>(buffer: Buffer, at: number, use: (batch: OpenBatch) => T | Promise<T>): Promise<T> {
+  async open<T>(
+    buffer: Buffer,
+    at: number,
+    use: (batch: OpenBatch) => T | Promise<T>,
+    budget?: InflateBudget,
+  ): Promise<T> {
     const codec = codecOf(buffer, at)
     const bytes = batchBytesOf(buffer, at)
     if (codec === Compression.none && bytes <= TRIVIAL_BATCH_BYTES) return use(openRecords(buffer, at))
@@ -89,6 +94,7 @@ export class Inflater {
       stored,
       records => use(openInflated(buffer, at, records)),
       storedLimits(this.limits),
+      budget,
     )
   }
 

@@ -98,3 +98,9 @@ test('reads a large array element by element, each with its own limit of values'
   const malformed = new JsonParser('[1 2]')
   expect(() => [...malformed.elements(() => malformed.value())]).toThrow('after array element')
 })
+
+test('the escapes of all strings in a value have one limit', () => {
+  const strings = (count: number) => JSON.stringify(Array(count).fill('\n'.repeat(500)))
+  expect(parseJson(strings(2_100))).toHaveLength(2_100)
+  expect(() => parseJson(strings(2_300))).toThrow('more than 1100000 escapes')
+})

@@ -40,6 +40,10 @@ const PLAIN = /[^"\\\u0000-\u001f]*/y
  * Escape sequences with the characters after them. Without a bound, the stack of the match would overflow.
  */
 const ESCAPED = /(?:\\(?:["\\/bfnrt]|u[\dA-Fa-f]{4})[^"\\\u0000-\u001f]*){1,1000}/y
+/**
+ * Escapes take most of the time of a long text. This many are enough for a megabyte that consists of them.
+ */
+const ESCAPES_MAX = 1_100_000
 const NUMBER = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y
 const COMMENT = /\/\/[^\r\n]*|\/\*.*?\*\//sy
 const WORD = /true|false|null/y
@@ -82,6 +86,7 @@ export class JsonParser {
   readonly #options: Required<JsonOptions>
   #position = 0
   #values = 0
+  #escapes = 0
 
   constructor(text: string, options?: JsonOptions) {
     this.#text = text
@@ -102,6 +107,7 @@ export class JsonParser {
   /** Returns the next value, which must be there. It has the whole of `valuesMax` for itself. */
   value(): Json {
     this.#values = 0
+    this.#escapes = 0
     return this.#value(0)
   }
 
@@ -191,7 +197,12 @@ export class JsonParser {
   #string(): string {
     const start = this.#position++
     this.#match(PLAIN)
-    while (this.#text[this.#position] === '\\' && this.#match(ESCAPED) !== undefined);
+    while (this.#text[this.#position] === '\\') {
+      const run = this.#match(ESCAPED)
+      if (run === undefined) break
+      for (let at = run.indexOf('\\'); at >= 0; at = run.indexOf('\\', at + 2)) this.#escapes++
+      if (this.#escapes > ESCAPES_MAX) throw new JsonError(`there are more than ${ESCAPES_MAX} escapes`)
+    }
     if (this.#text[this.#position] !== '"') this.#fail('in string literal')
     this.#position++
     const quoted = this.#text.slice(start, this.#position)

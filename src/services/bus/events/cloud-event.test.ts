@@ -179,3 +179,15 @@ test('a large event is rendered in small pieces, which may be encoded separately
     expect(JSON.parse(String(Buffer.concat(pieces)))[member] === expected, member).toBe(true)
   }
 })
+
+test('a key, a header or an envelope that is too large to parse in one step gives no attributes', () => {
+  const huge = 'x'.repeat(5 << 20)
+  const value = JSON.stringify({ specversion: '1.0', id: '1', source: '/', type: 'own', data: huge })
+  const headers = [
+    { key: 'ce_subject', value: huge },
+    { key: 'content-type', value: 'application/cloudevents+json' },
+  ]
+  const { attributes, data } = readBack({ key: huge, value, headers })
+  expect([...attributes.keys()].sort()).toEqual(['id', 'source', 'specversion', 'time', 'type'])
+  expect([attributes.get('type'), data!.length]).toEqual(['loggerhead.record', value.length])
+})

@@ -12,7 +12,7 @@
 import { isUtf8 } from 'node:buffer'
 import type { BatchRecord } from '../../../protocol/record.ts'
 import type { HeaderInput } from '../../../protocol/record-writer.ts'
-import { isJson } from './is-json.ts'
+import { isJson, JsonChecker } from './is-json.ts'
 
 /** The bus reads only the last headers of a record. A small compressed batch can have millions. */
 export const HEADERS_MAX = 1_000
@@ -137,7 +137,9 @@ export function isLargeEvent({ attributes, data }: CloudEvent): boolean {
   return bytes > PIECE_BYTES
 }
 
-/** Yields the text of `structuredOf` in pieces of bounded size. Each is well-formed Unicode. */
+/**
+ * Yields the text of `structuredOf` in pieces of bounded size. Each is well-formed Unicode, and may be empty.
+ */
 export function* structuredPiecesOf({ attributes, data }: CloudEvent): Generator<string, void> {
   let [json, separator] = ['{', '']
   for (const [name, value] of attributes) {
@@ -153,7 +155,7 @@ export function* structuredPiecesOf({ attributes, data }: CloudEvent): Generator
     }
   }
   if (data === null) return yield `${json}}`
-  const { opening, closing, encoding, convert } = dataFormOf(data, attributes.get('datacontenttype'))
+  const { opening, closing, encoding, convert } = yield* dataFormOf(data, attributes.get('datacontenttype'))
   json += separator + opening
   let start = 0
   while (data.length - start > PIECE_BYTES) {
@@ -197,19 +199,27 @@ const AS_BASE64: DataForm = {
   convert: text => text,
 }
 
-function dataFormOf(data: Buffer, type: string | undefined): DataForm {
+/** Yields an empty piece wherever the caller may pause. */
+function* dataFormOf(data: Buffer, type: string | undefined): Generator<'', DataForm> {
   if (data.length > TEXT_BYTES_MAX || !isUtf8(data)) return AS_BASE64
-  if (type === undefined) return isJson(data) ? AS_JSON : AS_UNTYPED_TEXT
-  if (JSON_TYPE.test(type)) return isJson(data) ? AS_JSON : AS_BASE64
+  if (type === undefined || JSON_TYPE.test(type)) {
+    const otherwise = type === undefined ? AS_UNTYPED_TEXT : AS_BASE64
+    if (data.length <= PIECE_BYTES) return isJson(data) ? AS_JSON : otherwise
+    const checker = new JsonChecker()
+    for (const slice of slicesOf(data)) {
+      yield ''
+      if (!checker.accepts(slice)) return otherwise
+    }
+    return checker.isComplete ? AS_JSON : otherwise
+  }
   return TEXT_TYPE.test(type) ? AS_TEXT : AS_BASE64
 }
 
 /** Returns the headers of an HTTP message in binary mode. Its body is the event's data. */
-export function binaryHeadersOf(event: CloudEvent): Record<string, string> {
+export function binaryHeadersOf(event: CloudEvent, type = contentTypeOf(event)): Record<string, string> {
   const headers: Record<string, string> = {}
   for (const [name, value] of event.attributes)
     if (name !== 'datacontenttype') headers[`ce-${name}`] = encodeHeader(value)
-  const type = contentTypeOf(event)
   if (type !== undefined) headers['content-type'] = type
   return headers
 }
@@ -220,12 +230,12 @@ function encodeHeader(value: string): string {
 }
 
 /** Returns the content type of a body that is the event's data. If the event names none, the data decides. */
-export function contentTypeOf({ attributes, data }: CloudEvent): string | undefined {
+export function contentTypeOf({ attributes, data }: CloudEvent, hasJsonData?: boolean): string | undefined {
   const type = attributes.get('datacontenttype')
   if (type !== undefined) return isEnvelope(type) ? 'application/octet-stream' : type
   if (data === null) return undefined
   if (!isUtf8(data)) return 'application/octet-stream'
-  return isJson(data) ? 'application/json' : 'text/plain; charset=utf-8'
+  return (hasJsonData ?? isJson(data)) ? 'application/json' : 'text/plain; charset=utf-8'
 }
 
 /** Reads an HTTP message in binary mode. Values are bytes as Latin-1. Throws `InvalidEvent`. */

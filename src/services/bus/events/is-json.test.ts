@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { isJson } from './is-json.ts'
+import { isJson, isJsonInSteps } from './is-json.ts'
 
 const SAMPLE = ' {"a\\u00e9\\n": [-0.10e+5, 12E3, true, {}, [ ], "ü"],\t"" :null, "b":false}\r\n'
 
@@ -31,4 +31,12 @@ test('refuses invalid UTF-8, and more than 1,000 levels', () => {
     true,
     false,
   ])
+})
+
+test('a large text is checked in steps, even within one string', async () => {
+  let pauses = 0
+  const budget = { pause: () => void pauses++ }
+  const text = Buffer.from(JSON.stringify([{ a: '\0é'.repeat(300_000) }]))
+  expect([await isJsonInSteps(text, budget), pauses]).toEqual([true, 10])
+  expect(await isJsonInSteps(text.subarray(0, -1), budget)).toBe(false)
 })

@@ -237,6 +237,7 @@ async function* responsePiecesOf(
     text += `${index > 0 ? ',' : ''}${fields.slice(0, -1)},"event":`
     for (const piece of structuredPiecesOf(eventOf(source, record))) {
       text += piece
+      if (piece === '') await host.turnBudget.pause()
       if (text.length < PIECE_BYTES) continue
       yield text
       text = ''

@@ -195,7 +195,10 @@ export class Stream {
     await memory.run(request.signal, async () => {
       const client = await host.client(principal)
       const reader = new RunReader(client, memory, this.#options.topic, this.#position, until)
+      const stop = () => reader.stop()
+      request.signal.addEventListener('abort', stop)
       await write(this.#framesFrom(reader, memory)).finally(() => client.close())
+      request.signal.removeEventListener('abort', stop)
       // A reader that ends early has found nothing but deleted records.
       isOnTrack = !reader.hasLostTrack && (reader.isStopped || !isBehind(this.#position, until))
     })
@@ -216,7 +219,10 @@ export class Stream {
       for await (const run of reader.runs(turnBudget)) {
         const frames = framePiecesOf(await this.#select(run.entries), this.#position, run.after)
         this.#position = run.after
-        yield* frames
+        for (const piece of frames) {
+          if (piece === '') await turnBudget.pause()
+          else yield piece
+        }
         if (isLate) reader.stop()
       }
     } finally {

@@ -20,6 +20,7 @@ import type { Routes } from '../../router.ts'
 import type { Bus } from '../core/context.ts'
 import { PollResponseMemory } from '../core/delivery-memory.ts'
 import { callBroker, remote } from '../core/remote.ts'
+import { isJson } from '../events/is-json.ts'
 import {
   type Call,
   delegated,
@@ -304,13 +305,9 @@ async function readBody({ request }: Call): Promise<string | undefined> {
   if (bytes.length === 0) return undefined
   if (!formatOf(request.header('content-type')))
     throw proxyError('UNSUPPORTED_MEDIA_TYPE', 'send the header Content-Type: application/vnd.kafka.v2+json')
-  try {
-    const body = JSON.parse(String(bytes))
-    // This also refuses a body that is nested too deeply.
-    return body === null ? undefined : JSON.stringify(body)
-  } catch {
-    throw proxyError('INVALID_REQUEST', 'the body is not JSON')
-  }
+  if (!isJson(bytes)) throw proxyError('INVALID_REQUEST', 'the body is not JSON')
+  const text = String(bytes).trim()
+  return text === 'null' ? undefined : text
 }
 
 function checkBody<Schema extends v.ObjectSchema<v.ObjectEntries, undefined>>(

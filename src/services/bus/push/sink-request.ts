@@ -20,6 +20,7 @@ import {
   structuredOf,
   structuredPiecesOf,
 } from '../events/cloud-event.ts'
+import { isJsonInSteps } from '../events/is-json.ts'
 import type { SinkRequest } from './sender.ts'
 import { WebhookSigner } from './signature.ts'
 
@@ -53,7 +54,10 @@ export async function sinkRequestOf(
   const seconds = Math.floor(nowMs / 1_000)
   const signer = new WebhookSigner(secrets, id, seconds)
   let body: SinkRequest['body']
+  let hasJsonData: boolean | undefined
   if (isLargeEvent(event)) {
+    if (format !== 'structured' && event.data && !event.attributes.has('datacontenttype'))
+      hasJsonData = await isJsonInSteps(event.data, budget)
     // Its JSON can be six times as large. So it is made twice, and not kept for a slow sink.
     const pieces = () => bodyPiecesOf(event, format, budget)
     let length = 0
@@ -70,7 +74,7 @@ export async function sinkRequestOf(
   if (!headers.some(([name]) => name.toLowerCase() === 'user-agent'))
     headers.push(['user-agent', 'Loggerhead'])
   headers.push(
-    ...headersOf(event, format),
+    ...headersOf(event, format, hasJsonData),
     ['webhook-id', id],
     ['webhook-timestamp', String(seconds)],
     ['webhook-signature', signer.digest()],
@@ -87,14 +91,19 @@ async function* bodyPiecesOf(
   for (const piece of format === 'structured'
     ? structuredPiecesOf(event)
     : slicesOf(event.data ?? NO_BYTES)) {
-    yield bufferOf(piece)
+    if (piece.length > 0) yield bufferOf(piece)
     await budget.pause()
   }
 }
 
-function headersOf(event: CloudEvent, format: SinkTarget['format']): [string, string][] {
-  if (format === 'binary') return Object.entries(binaryHeadersOf(event))
-  const type = format === 'raw' ? contentTypeOf(event) : `${STRUCTURED_TYPE}; charset=utf-8`
+function headersOf(
+  event: CloudEvent,
+  format: SinkTarget['format'],
+  hasJsonData?: boolean,
+): [string, string][] {
+  const type =
+    format === 'structured' ? `${STRUCTURED_TYPE}; charset=utf-8` : contentTypeOf(event, hasJsonData)
+  if (format === 'binary') return Object.entries(binaryHeadersOf(event, type))
   return type === undefined ? [] : [['content-type', type]]
 }
 
