@@ -187,6 +187,10 @@ test('fixed limits have the values of the source', () => {
       'src/broker/blobs/blobs.ts',
       'LISTINGS_MAX = 4',
     ],
+    'reads from the logs of buckets, volumes and file systems on one broker at a time': [
+      'src/broker/blobs/blobs.ts',
+      'READS_MAX = 64',
+    ],
     'requests of NBD, or of NFS, that are under way on one broker': [
       'src/services/exports/request-window.ts',
       'PORT_REQUESTS_MAX = 2_048',

@@ -2,6 +2,7 @@
  * Defines what request handlers see: the parts of the broker, the client's connection, and the request
  * itself.
  */
+
 import type { BufferRef } from '../base/buffer-pool.ts'
 import type { Clock, TurnBudget } from '../base/clock.ts'
 import type { Logger } from '../base/logger.ts'
@@ -39,6 +40,7 @@ import type { RequestResources } from './requests/request-resources.ts'
 import type { TopicEncoder } from './requests/topic-encoder.ts'
 import type { ConfigAlterations } from './settings/alter.ts'
 import type { SettingsInForce } from './settings/in-force.ts'
+import { SERVICE_LISTENER } from './settings/listeners.ts'
 import type { Config } from './settings/load.ts'
 import type { LogLevels } from './settings/log-levels.ts'
 import type { Sharing } from './sharing/open-sharing.ts'
@@ -109,6 +111,11 @@ export interface BrokerContext {
 }
 
 export type ClientMemory = Pick<BrokerContext, 'responses' | 'resources'>
+
+/** The clients of services have their own memory, so that they cannot take what Kafka's clients need. */
+export function memoryOf({ broker, session }: Pick<RequestContext, 'broker' | 'session'>): ClientMemory {
+  return session.listenerName === SERVICE_LISTENER ? broker.serviceMemory : broker
+}
 
 /** The parts of tiered storage that handlers, metrics and views use. */
 export interface RemoteStorage {

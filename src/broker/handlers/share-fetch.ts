@@ -9,12 +9,11 @@ import { requireValid } from '../../coordinator/groups/heartbeat/request-checks.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ShareFetch } from '../../protocol/messages/share-fetch.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
-import type { RequestContext } from '../context.ts'
+import { memoryOf, type RequestContext } from '../context.ts'
 import { waitForAppend } from '../fetching/waiting-fetches.ts'
 import { offersProtocol } from '../groups/group-access.ts'
 import { requireFewPartitions } from '../partition-count.ts'
 import { handler } from '../requests/handler.ts'
-import { memoryOf } from '../requests/request-resources.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 import {
   acknowledge,

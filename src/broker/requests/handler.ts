@@ -11,14 +11,20 @@ import { RESPONSE_LIMITS, Reader } from '../../protocol/reader.ts'
 import type { RequestBudget } from '../../protocol/request-budget.ts'
 import type { AnyApi, AnyField, Api, Decoded, Encodable, Fields } from '../../protocol/schema.ts'
 import { Writer } from '../../protocol/writer.ts'
-import type { AnyBody, BrokerContext, PendingResponse, RequestContext } from '../context.ts'
+import {
+  type AnyBody,
+  type BrokerContext,
+  memoryOf,
+  type PendingResponse,
+  type RequestContext,
+} from '../context.ts'
 import { hasRules } from './access.ts'
 import { authorize } from './authorize.ts'
 import { forward, serveConfirmed } from './forward.ts'
 import { MeteredRequest } from './metered-request.ts'
 import { validateStrings } from './oversized-strings.ts'
 import { refuseAll, shapeOf } from './refuse-all.ts'
-import { ENTRY_BYTES, memoryOf } from './request-resources.ts'
+import { ENTRY_BYTES } from './request-resources.ts'
 import { findFailed, topicOf } from './response-shape.ts'
 import { ALWAYS_CHECKED, type ApiWithRight, rightOf } from './rights.ts'
 import { wireErrorOf } from './wire-error.ts'

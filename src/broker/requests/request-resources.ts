@@ -1,8 +1,6 @@
 /**
  * The time and the heap that all requests of Kafka's protocol share, and what a request is estimated to need.
  */
-import type { ClientMemory, RequestContext } from '../context.ts'
-import { SERVICE_LISTENER } from '../settings/listeners.ts'
 import type { RequestScheduler } from './request-scheduler.ts'
 import { WorkingMemory } from './working-memory.ts'
 
@@ -62,9 +60,4 @@ export class RequestResources {
     const shareBytes = Math.floor(ALL_SMALL_BYTES / count)
     this.#smallBytesMax = Math.max(SMALL_BYTES_MIN, Math.min(shareBytes, SMALL_BYTES_MAX))
   }
-}
-
-/** The clients of services have their own memory, so that they cannot take what Kafka's clients need. */
-export function memoryOf({ broker, session }: Pick<RequestContext, 'broker' | 'session'>): ClientMemory {
-  return session.listenerName === SERVICE_LISTENER ? broker.serviceMemory : broker
 }

@@ -1,7 +1,9 @@
 /** @module-tag system */
+
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { hitsOf } from '../../../../test/support/limit-hits.ts'
 import { PushScene, SUBSCRIPTIONS } from '../../../../test/support/push-scene.ts'
 import { Produce } from '../../../protocol/messages/produce.ts'
 import { buildBatch } from '../../../protocol/record.ts'
@@ -66,10 +68,14 @@ test('subscriptions that cannot deliver share a bound, give way to another, and 
       const countCopies = await produce(scene, 2)
       await cluster.pause(500)
       expect(await countCopies()).toBeLessThanOrEqual(VALUES_MAX)
+      expect(
+        await hitsOf(cluster.brokers.get(1)!, 'loggerhead.events.delivery.memory.bytes'),
+      ).toBeGreaterThan(0)
       await scene.put({ from: 'earliest' })
       await cluster.until(() => scene.accepted.length === 2)
       for (const name of READERS) await bus.fetch(`POST ${SUBSCRIPTIONS}/${name}/resume`)
-      await cluster.pause(20_000)
+      await cluster.until(() => scene.accepted.length >= 2 + 2 * READERS.length)
+      await cluster.pause(3_000)
       expect(scene.accepted.filter(body => body === VALUE).length).toBe(2 + 2 * READERS.length)
       expect([await countCopies(), await leasedBytes(scene)]).toEqual([0, 0])
     },
