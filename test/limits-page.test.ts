@@ -58,6 +58,7 @@ test('every limit with a metric is reached by a test', () => {
     'test/limits',
     'src/broker',
     'src/broker/connections',
+    'src/services/bus/core',
     'src/services/bus/http',
     'src/services/bus/mirror',
     'src/services/bus/proxy',

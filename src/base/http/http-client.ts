@@ -57,6 +57,7 @@ export interface HttpClientOptions {
 const IDLE_MS = 4_000
 /** Age after which a connection is not used again, so that a busy client too follows a changed name. */
 const AGE_MS_MAX = 60_000
+const NO_BODY = new Uint8Array(0)
 const USUAL_CONTEXT: TlsContext = { versions: { oldest: 'TLSv1.2', newest: 'TLSv1.3' } }
 const USUAL_TLS: TlsClient = { context: () => USUAL_CONTEXT, checksName: true }
 
@@ -69,7 +70,7 @@ export function isValidHeader(name: string, value: string): boolean {
 interface Exchange {
   readonly url: URL
   readonly head: Buffer
-  readonly body: OutgoingRequest['body']
+  body: OutgoingRequest['body']
   readonly onWrite: OutgoingRequest['onWrite']
   readonly deadlineMs: number
   readonly timer: Timer
@@ -137,7 +138,12 @@ export class HttpClient {
       if (this.#idle[0]) this.#discard(this.#idle[0])
       this.#open(exchange)
     }
-    return exchange.outcome.promise
+    try {
+      return await exchange.outcome.promise
+    } finally {
+      // The callbacks of a connection that is kept refer to the exchange that has opened it.
+      exchange.body = NO_BODY
+    }
   }
 
   /** Closes all connections. The requests in flight reject with the code ECANCELED. */

@@ -68,9 +68,8 @@ test('subscriptions that cannot deliver share a bound, give way to another, and 
       const countCopies = await produce(scene, 2)
       await cluster.pause(500)
       expect(await countCopies()).toBeLessThanOrEqual(VALUES_MAX)
-      expect(
-        await hitsOf(cluster.brokers.get(1)!, 'loggerhead.events.delivery.memory.bytes'),
-      ).toBeGreaterThan(0)
+      const broker = cluster.brokers.get(1)!
+      expect(await hitsOf(broker, 'loggerhead.events.delivery.memory.bytes')).toBeGreaterThan(0)
       await scene.put({ from: 'earliest' })
       await cluster.until(() => scene.accepted.length === 2)
       for (const name of READERS) await bus.fetch(`POST ${SUBSCRIPTIONS}/${name}/resume`)
