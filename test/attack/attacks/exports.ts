@@ -84,7 +84,9 @@ export async function warmUpExports(target: Target): Promise<void> {
     authorization: `Basic ${btoa(`${USER}:${PASSWORD}`)}`,
   }
   for (const path of ['volumes/fuzz', 'volumes/polite', 'files/fuzz', 'files/polite']) {
-    const body = JSON.stringify(path.startsWith('volumes') ? { size: VOLUME_BYTES } : { rules })
+    const body = JSON.stringify(
+      path.startsWith('volumes') ? { size: VOLUME_BYTES, rules: [{ range: '127.0.0.1' }] } : { rules },
+    )
     const init = { method: 'PUT', headers, body }
     const response = await fetch(`http://127.0.0.1:${target.httpPort}/${path}`, init)
     if (!response.ok) throw new Error(`PUT /${path}: ${await response.text()}`)
