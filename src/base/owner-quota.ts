@@ -14,17 +14,35 @@
 export type Owner = string | undefined
 
 const HELD_PER_FREE = 4
+/** With this factor, a user gets a tenth of what is left if state without an owner has filled a limit. */
+const PRESUMED_PER_HELD = 35
 
 export class OwnerQuota {
   readonly #held = new Map<string, number>()
   #used = 0
+  #owned = 0
 
   get used(): number {
     return this.#used
   }
 
+  /** The part of `used` that has an owner. */
+  get owned(): number {
+    return this.#owned
+  }
+
   heldBy(owner: Owner): number {
     return owner === undefined ? 0 : (this.#held.get(owner) ?? 0)
+  }
+
+  /**
+   * Like `heldBy`, for state that outlives the memory of its owners. What has no owner may be this user's
+   * from before a failover, so it counts too, in proportion to what the user is known to hold. Otherwise the
+   * same user could take 80% of the rest after each failover.
+   */
+  presumedHeldBy(owner: Owner, total = this.#used): number {
+    const held = this.heldBy(owner)
+    return held + Math.min(PRESUMED_PER_HELD * held, Math.max(0, total - this.#owned))
   }
 
   /** Returns whether an owner's state may grow. State without an owner is bound only by the limit itself. */
@@ -46,6 +64,7 @@ export class OwnerQuota {
   add(owner: Owner, amount: number): void {
     this.#used += amount
     if (owner === undefined || amount === 0) return
+    this.#owned += amount
     const held = this.heldBy(owner) + amount
     if (held === 0) this.#held.delete(owner)
     else this.#held.set(owner, held)

@@ -12,6 +12,7 @@
  * - A view never changes, and the log keeps its data for as long as it is open.
  */
 import type { Logger } from '../base/logger.ts'
+import type { Owner } from '../base/owner-quota.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import type { Entry, KeyRange } from '../storage/engine.ts'
 
@@ -153,7 +154,7 @@ export interface BlobLogs<Machine extends BlobMachine> {
   /** Asks the controller before it returns undefined, or if `isFresh` is set. */
   find(name: string, isFresh?: boolean): Promise<BlobLog<Machine> | undefined>
   /** Creates an empty one. Rejects like CreateTopics, for example with TOPIC_ALREADY_EXISTS. */
-  create(name: string): Promise<BlobLog<Machine>>
+  create(name: string, owner?: Owner): Promise<BlobLog<Machine>>
   /** Returns the size of each one that has a replica on this broker. */
   usages(): Iterable<BlobUsage & { readonly name: string }>
 }

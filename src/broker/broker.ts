@@ -332,8 +332,8 @@ async function openCluster(start: Start, { folders, directories, producers, time
   const metadata = new Metadata()
   const settings = new SettingsInForce(config, metadata)
   const topics = new PartitionSettings(settings, logger, start.extensions?.recordChecks)
-  const askAsBroker: AskController = (api, version, request) =>
-    askController({ cluster, clock }, api, version, INTERNAL_PRINCIPAL, null, request)
+  const askAsBroker: AskController = (api, version, request, user = INTERNAL_PRINCIPAL.user) =>
+    askController({ cluster, clock }, api, version, { ...INTERNAL_PRINCIPAL, user }, null, request)
   const cluster: Cluster = await Cluster.open({
     clock,
     random,

@@ -12,6 +12,7 @@ import type { ClusterOptions } from '../cluster/cluster-options.ts'
 import type { Metadata } from '../cluster/metadata/metadata.ts'
 import { NodeRole } from '../cluster/metadata/metadata-records.ts'
 import { IGNORE_LOST, Readiness } from '../cluster/readiness.ts'
+import { superUsersOf } from './access-rules.ts'
 import type { Certificates } from './certificates/certificates.ts'
 import type { SettingsInForce } from './settings/in-force.ts'
 import type { Config } from './settings/load.ts'
@@ -51,12 +52,15 @@ export function quorumOf(start: QuorumParts, pool: BufferPool): ClusterOptions['
 
 /** Returns the defaults and limits with which this broker decides while it is the controller. */
 export function controllerOf(config: Config): ClusterOptions['controller'] {
+  // Without ACLs, any user can delete the topics of others, so shares would protect nobody.
+  const hasAcls = config.value('authorizer.class.name') !== ''
   return {
     nodeId: config.nodeId,
     defaultPartitions: config.value('num.partitions'),
     defaultReplicationFactor: config.value('default.replication.factor'),
     topicsMax: config.value('loggerhead.topics.max'),
     partitionsMax: config.value('loggerhead.partitions.max'),
+    hasShare: user => hasAcls && user !== undefined && !superUsersOf(config).has(`User:${user}`),
   }
 }
 

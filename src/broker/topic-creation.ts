@@ -15,11 +15,14 @@ import { isSourceSetting } from './settings/tiering/source-settings.ts'
 import { requireTierRules } from './settings/tiering/topic-rules.ts'
 import { parseTopicSettings, requireCompaction, type TopicOverrides } from './settings/topic-settings.ts'
 
-/** Sends a request of this broker to the controller, and returns the response. */
+/**
+ * Sends a request of this broker to the controller, and returns the response. `owner` gets what it creates.
+ */
 export type AskController = (
   api: AnyApi,
   version: number,
   request: Readonly<Record<string, unknown>>,
+  owner?: Owner,
 ) => Promise<Readonly<Record<string, unknown>>>
 
 /** A topic that a client wants to create. */
@@ -117,6 +120,7 @@ export class TopicCreation {
 
   async #createThere({
     name,
+    owner,
     partitions,
     replicationFactor,
     configs,
@@ -124,7 +128,7 @@ export class TopicCreation {
     const topic = { name, numPartitions: partitions, replicationFactor, assignments: [], configs }
     const [, version] = CreateTopics.versions
     const request = { topics: [topic], timeoutMs: TIMEOUT_MS, validateOnly: false }
-    const answer = await this.#askController(CreateTopics, version, request)
+    const answer = await this.#askController(CreateTopics, version, request, owner)
     const [result] = (answer as DecodedResponseOf<typeof CreateTopics>).topics
     const { errorCode, errorMessage } = result!
     if (errorCode !== ErrorCode.NONE)

@@ -6,6 +6,7 @@
  * metadata as it is after all earlier changes, and resolves when its change is durable and applied.
  */
 
+import type { Owner } from '../base/owner-quota.ts'
 import type { Random } from '../base/random.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import {
@@ -85,11 +86,13 @@ export class ClusterAdmin {
     assignments: readonly (readonly number[])[] | null,
     validateOnly: boolean,
     charge: Charge = FREE,
+    requester?: Owner,
   ): Promise<void> {
     await this.#change(() => {
       const topic = this.#metadata.findTopic(name)
       if (!topic) throw new KafkaError('UNKNOWN_TOPIC_OR_PARTITION')
-      const changes = this.#controller.createPartitions(topic, count, assignments, this.#options.placement())
+      const place = this.#options.placement()
+      const changes = this.#controller.createPartitions(topic, count, assignments, place, requester)
       charge(count - topic.partitions.length)
       return { changes: validateOnly ? [] : changes, result: undefined }
     })

@@ -5,10 +5,14 @@
  */
 
 import { expect, test } from 'vitest'
+import { growTopics } from '../../src/client/topics.ts'
 import { ConfigResource } from '../../src/cluster/metadata/metadata.ts'
 import { errorName } from '../../src/protocol/errors.ts'
 import { AlterClientQuotas } from '../../src/protocol/messages/alter-client-quotas.ts'
 import { AlterConfigs } from '../../src/protocol/messages/alter-configs.ts'
+import { Metadata } from '../../src/protocol/messages/metadata.ts'
+import { ShareFetch } from '../../src/protocol/messages/share-fetch.ts'
+import { ShareGroupHeartbeat } from '../../src/protocol/messages/share-group-heartbeat.ts'
 import { type BusClient, BusScene } from '../support/bus-scene.ts'
 import { ConsoleScene } from '../support/console-scene.ts'
 import { basicLogin, type Users } from '../support/console-users.ts'
@@ -61,6 +65,115 @@ test.each([
       },
       { users, settings },
     ),
+)
+
+test('a user who fills the groups again after each restart still leaves room for another', () =>
+  ConsoleScene.play(
+    async scene => {
+      for (let round = 0; round < 4; round++) {
+        const [ann, bob] = [await clientOf(scene, 'ann'), await clientOf(scene, 'bob')]
+        const codes = await fill(0, (user, name) => fillers.offsets(user === 'ann' ? ann : bob, name + round))
+        expect(codes.map(errorName)).toEqual(['GROUP_MAX_SIZE_REACHED', 'NONE'])
+        await scene.cluster.brokers.get(1)!.close()
+        await scene.cluster.start(1)
+      }
+    },
+    { users, settings: { 'loggerhead.groups.max': 80, 'offsets.topic.num.partitions': 1 } },
+  ))
+
+test.each([{ 'loggerhead.topics.max': 15 }, { 'loggerhead.partitions.max': 15 }])(
+  'a user whose topics are created on first use leaves room for another, also for the next controller: %o',
+  limit =>
+    ConsoleScene.play(
+      async ({ cluster }) => {
+        const { controllerId } = cluster.brokers.get(1)!.context.cluster
+        const nodeId = cluster.nodes.find(id => id !== controllerId)!
+        const use = async (user: string, name: string) => {
+          const client = await cluster.brokers
+            .get(nodeId)!
+            .clientFor({ user, host: '10.0.0.7' }, { clientId: 'test' })
+          const connection = await client.toBroker(nodeId)
+          const { topics } = await connection.request(Metadata, {
+            topics: [{ name }],
+            allowAutoTopicCreation: true,
+          })
+          return errorName(topics[0]!.errorCode)
+        }
+        expect(await fill('NONE', use)).toEqual(['POLICY_VIOLATION', 'NONE'])
+        await cluster.brokers.get(controllerId)!.close()
+        await cluster.start(controllerId)
+        await cluster.pause(5_000)
+        expect([await use('ann', 'more'), await use('bob', 'more')]).toEqual(['POLICY_VIOLATION', 'NONE'])
+      },
+      { brokers: 3, users, settings: { ...limit, 'default.replication.factor': 3 } },
+    ),
+)
+
+test('only a super user can fill a broker by adding partitions to a topic', () =>
+  ConsoleScene.play(
+    async scene => {
+      await scene.createTopic('t')
+      const grow = async (user: string, count: number) => {
+        const client = await scene.cluster.brokers
+          .get(1)!
+          .clientFor({ user, host: '10.0.0.7' }, { clientId: 'test' })
+        return (await growTopics(client, new Map([['t', count]])))[0]!.error?.error
+      }
+      expect([await grow('ann', 8), await grow('ann', 10), await grow('admin', 10)]).toEqual([
+        undefined,
+        'POLICY_VIOLATION',
+        undefined,
+      ])
+    },
+    { users, settings: { 'loggerhead.partitions.max': 10 } },
+  ))
+
+test('a user whose share groups fill the broker with partitions leaves room for another', () =>
+  ConsoleScene.play(
+    async scene => {
+      const [ann, bob] = [await clientOf(scene, 'ann'), await clientOf(scene, 'bob')]
+      const codes = await fill(0, async (user, groupId) => {
+        const client = user === 'ann' ? ann : bob
+        const member = { groupId, memberId: 'a' }
+        await client.ask(ShareGroupHeartbeat, { ...member, memberEpoch: 0, subscribedTopicNames: ['t'] })
+        await scene.cluster.pause(1_000)
+        const topics = [
+          {
+            topicId: client.view.topicIdOf('t'),
+            partitions: [{ partitionIndex: 0, acknowledgementBatches: [] }],
+          },
+        ]
+        const sizes = { maxWaitMs: 0, minBytes: 0, maxRecords: 1, batchSize: 1 }
+        const request = { ...member, ...sizes, topics, shareSessionEpoch: 0, forgottenTopicsData: [] }
+        return (await client.ask(ShareFetch, request)).responses[0]!.partitions[0]!.errorCode
+      })
+      expect(codes.map(errorName)).toEqual(['KAFKA_STORAGE_ERROR', 'NONE'])
+    },
+    { users, settings: { 'loggerhead.share.partitions.max': 10 } },
+  ))
+
+test.each([
+  ['leases', 'POST /v3/lease/grant', () => ({ TTL: 600 })],
+  ['leases', 'POST /v3/lock/lock', (name: string) => ({ name })],
+  ['watchers', 'POST /v3/watch', (key: string) => ({ create_request: { key } })],
+  ['watchers', 'POST /v3/election/observe', (name: string) => ({ name })],
+  ['watchers', 'GET /kv/v1/keys/a?wait', () => undefined],
+] as const)('a user who fills the store with %s through %s leaves room for another', (kind, line, bodyOf) =>
+  ConsoleScene.play(
+    async ({ cluster }) => {
+      const { store } = await (await cluster.brokers.get(1)!.context.store.node()).open()
+      const count = () => (kind === 'leases' ? store.region.leases.count : store.watches.count)
+      const add = async (user: string, name: string) => {
+        const before = count()
+        const exchange = await cluster.portOf(1).open(line, { authorization: basicLogin(user) })
+        await exchange.write(Buffer.from(JSON.stringify(bodyOf(btoa(name))) ?? ''), true)
+        await cluster.pause(500)
+        return count() > before
+      }
+      expect(await fill(true, add)).toEqual([false, true])
+    },
+    { users, settings: { [`loggerhead.kv.${kind}.max`]: 10, 'allow.everyone.if.no.acl.found': true } },
+  ),
 )
 
 test('the offsets of a transaction give their memory back when it ends', () =>

@@ -58,7 +58,7 @@ export async function openWeb(
   const authorizer = new KvAuthorizer(accounts)
   const served = {
     'etcdserverpb.KV': kvMethods(node, authorizer),
-    'etcdserverpb.Lease': leaseMethods(node, random),
+    'etcdserverpb.Lease': leaseMethods(node, random, authorizer),
   }
   const web = new StoreWeb({
     open: async () => {

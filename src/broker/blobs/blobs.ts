@@ -129,7 +129,8 @@ export class Blobs {
         const topic = metadata.findTopic(kind.name + name)
         return topic && clientOf(topic)
       },
-      create: async name => clientOf(await internalTopics.createBlobLog(kind, kind.name + name)),
+      create: async (name, owner) =>
+        clientOf(await internalTopics.createBlobLog(kind, kind.name + name, owner)),
       usages: () =>
         [...this.#hosted.values()]
           .filter(({ client }) => client.topic.startsWith(kind.name))

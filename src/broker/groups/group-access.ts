@@ -6,6 +6,7 @@ import type { GroupType } from '../../coordinator/groups/group.ts'
 import type { InternalTopic } from '../../coordinator/groups/streams/topology.ts'
 import { ErrorCode, errorName, KafkaError, shortened } from '../../protocol/errors.ts'
 import { Operation } from '../../security/acl.ts'
+import { ownerOf } from '../../security/authorizer.ts'
 import type { BrokerContext, RequestContext } from '../context.ts'
 import { hasRules, isAllowedOnTopic, isGrantedOnTopic, mayCreateTopic } from '../requests/access.ts'
 import { groupOperations } from '../requests/authorized-operations.ts'
@@ -107,6 +108,7 @@ export async function createInternalTopics(context: RequestContext, topics: read
     const configs = topicConfigs.map(({ key, value }) => ({ name: key, value }))
     try {
       await context.broker.topicCreation.createOnUse(name, {
+        owner: ownerOf(context.session.user),
         partitions,
         replicationFactor: replicationFactor || -1,
         configs,

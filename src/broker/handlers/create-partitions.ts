@@ -8,6 +8,7 @@ import {
   type CreatePartitionsTopic,
   type CreatePartitionsTopicResult,
 } from '../../protocol/messages/create-partitions.ts'
+import { ownerOf } from '../../security/authorizer.ts'
 import type { RequestContext } from '../context.ts'
 import { checkNewPartitions } from '../partition-count.ts'
 import { handler } from '../requests/handler.ts'
@@ -59,7 +60,15 @@ async function extend(
     }
     const assignments = topic.assignments?.map(({ brokerIds }) => brokerIds) ?? null
     const { cluster } = context.broker
-    await cluster.admin.createPartitions(topic.name, topic.count, assignments, validateOnly, charge)
+    const requester = ownerOf(context.session.user)
+    await cluster.admin.createPartitions(
+      topic.name,
+      topic.count,
+      assignments,
+      validateOnly,
+      charge,
+      requester,
+    )
     return { name: topic.name, errorCode: 0 }
   } catch (error) {
     return refuse(topic.name, error, context)

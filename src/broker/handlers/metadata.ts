@@ -20,6 +20,7 @@ import { Metadata, type MetadataRequestTopic, type MetadataTopic } from '../../p
 import type { RequestOf } from '../../protocol/schema.ts'
 import { ZERO_UUID } from '../../protocol/schema.ts'
 import { Operation } from '../../security/acl.ts'
+import { ownerOf } from '../../security/authorizer.ts'
 import { findTopicNameFault } from '../../storage/log/segment-names.ts'
 import type { RequestContext } from '../context.ts'
 import {
@@ -136,10 +137,12 @@ function mayCreate({ allowAutoTopicCreation }: Request, { broker }: RequestConte
   return allowAutoTopicCreation && broker.config.value('auto.create.topics.enable')
 }
 
-async function createOnUse(name: string, { broker }: RequestContext): Promise<TopicImage> {
+async function createOnUse(name: string, { broker, session }: RequestContext): Promise<TopicImage> {
   const { internalTopics, topicCreation } = broker
   const internal = internalTopics.find(name)
-  return internal ? internalTopics.require(internal) : topicCreation.createOnUse(name)
+  return internal
+    ? internalTopics.require(internal)
+    : topicCreation.createOnUse(name, { owner: ownerOf(session.user) })
 }
 
 function unknownTopic({ name, topicId }: MetadataRequestTopic, errorCode: number): MetadataTopic {

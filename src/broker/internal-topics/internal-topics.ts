@@ -8,6 +8,7 @@
  */
 import { assert } from '../../base/assert.ts'
 import type { Clock } from '../../base/clock.ts'
+import type { Owner } from '../../base/owner-quota.ts'
 import { Subscribers } from '../../base/subscribers.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { PeerMethod } from '../../cluster/links/peer-methods.ts'
@@ -126,10 +127,10 @@ export class InternalTopics {
   }
 
   /** Creates a blob log of the kind that `topic` describes. Rejects if it exists. */
-  async createBlobLog(topic: InternalTopic, name: string): Promise<TopicImage> {
+  async createBlobLog(topic: InternalTopic, name: string, owner?: Owner): Promise<TopicImage> {
     const { cluster, topicCreation } = this.#options
     cluster.metadata.requireLevel(levelOf(topic))
-    return topicCreation.createNew(name, this.#shapeOf(topic))
+    return topicCreation.createNew(name, { ...this.#shapeOf(topic), owner })
   }
 
   async #create(topic: InternalTopic): Promise<TopicImage> {

@@ -153,9 +153,9 @@ export class Acquisition {
 
   async #load(one: SessionPartition, partition: Partition): Promise<void> {
     const { queues } = this.#context.broker.sharing
-    const { groupId, partitions } = this.#session
+    const { groupId, partitions, owner } = this.#session
     if (partitions.get(keyOf(one.topicId, one.index)) !== one) return // nobody would release the queue
-    const queue = queues.find(groupId, partition) ?? queues.load(groupId, partition)
+    const queue = queues.find(groupId, partition) ?? queues.load(groupId, partition, owner)
     queue.retain()
     one.queue = queue
     await queue.verify()

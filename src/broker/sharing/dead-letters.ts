@@ -19,6 +19,7 @@ import { buildBatch, currentInput, type OpenBatch, openRecords } from '../../pro
 import { BATCH_HEADER_BYTES } from '../../protocol/record-batch.ts'
 import { type RecordInput, recordBytes } from '../../protocol/record-writer.ts'
 import { Operation } from '../../security/acl.ts'
+import { ownerOf } from '../../security/authorizer.ts'
 import type { Users } from '../logins/users.ts'
 import { type Asking, askingOf, isGrantedOnTopic, mayCreateTopic } from '../requests/access.ts'
 import { LEADER_TIMEOUT_MS, type Leaders, requireSuccess } from '../requests/broker-request.ts'
@@ -181,7 +182,7 @@ export class DeadLetters {
   }
 
   async #requireTopic(source: LetterSource, copies: boolean): Promise<TopicImage> {
-    const name = source.settings.deadLetterTopic
+    const { deadLetterTopic: name, runAs } = source.settings
     const { cluster, settings, topicCreation } = this.#options
     const prefix = settings.value(PREFIX) ?? ''
     if (!name.startsWith(prefix)) refuse(`the name ${name} must begin with ${prefix}, which is ${PREFIX}`)
@@ -189,7 +190,11 @@ export class DeadLetters {
     if (!present && !settings.value(AUTO_CREATE)) refuse(`create the topic ${name} with ${CONSENT}=true`)
     this.#requireRights(source, copies)
     const topic =
-      present ?? (await topicCreation.createOnUse(name, { configs: [{ name: CONSENT, value: 'true' }] }))
+      present ??
+      (await topicCreation.createOnUse(name, {
+        owner: runAs && ownerOf(runAs.user),
+        configs: [{ name: CONSENT, value: 'true' }],
+      }))
     const consents = cluster.metadata.configsOf(ConfigResource.TOPIC, name).get(CONSENT) === 'true'
     return consents ? topic : refuse(`set ${CONSENT}=true for the topic ${name}`)
   }

@@ -4,6 +4,7 @@
  * when no session uses it and all its work is done.
  */
 import { setNewest } from '../../base/collections/bounded-map.ts'
+import { type Owner, OwnerQuota } from '../../base/owner-quota.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { ConfigResource } from '../../cluster/metadata/metadata.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
@@ -39,7 +40,9 @@ export class Queues {
   readonly #options: QueuesOptions
   readonly #world: QueueWorld
   readonly #byPartition = new Map<Partition, Set<Queue>>()
-  #size = 0
+  /** A queue counts for the user whose fetch has loaded it. */
+  readonly #owners = new Map<Queue, Owner>()
+  readonly #quota = new OwnerQuota()
   #unfinished = 0
   #isFull = false
   #isClosed = false
@@ -71,7 +74,7 @@ export class Queues {
   }
 
   get size(): number {
-    return this.#size
+    return this.#quota.used
   }
 
   /** The number of delivered and unfinished records in all queues. */
@@ -88,15 +91,15 @@ export class Queues {
   }
 
   /** Begins to load a queue of a partition that this broker leads. The caller must retain it. */
-  load(groupId: string, partition: Partition): Queue {
+  load(groupId: string, partition: Partition, owner: Owner): Queue {
     if (this.#isClosed) throw new KafkaError('NOT_LEADER_OR_FOLLOWER')
     const max = this.#options.settings.value(PARTITIONS_MAX)
     // Clients give up after most errors, but not after this one.
-    if (this.#size >= max)
+    if (!this.#quota.allows(owner, 1, max))
       throw new LimitError(
         PARTITIONS_MAX,
         'KAFKA_STORAGE_ERROR',
-        `The broker is full: ${PARTITIONS_MAX} is ${max}.`,
+        `The broker or this user's share is full: ${PARTITIONS_MAX} is ${max}.`,
       )
     const group =
       this.groups.get(groupId) ?? newGroup(groupId, this.#readSettings(groupId), this.idleCounts.get(groupId))
@@ -105,7 +108,8 @@ export class Queues {
     this.groups.set(groupId, group)
     group.queues.set(partition, queue)
     this.#byPartition.set(partition, (this.#byPartition.get(partition) ?? new Set<Queue>()).add(queue))
-    this.#size++
+    this.#owners.set(queue, owner)
+    this.#quota.add(owner, 1)
     return queue
   }
 
@@ -156,7 +160,8 @@ export class Queues {
     siblings.delete(queue)
     if (queues.size === 0) this.#unload(queue.group)
     if (siblings.size === 0) this.#byPartition.delete(partition)
-    this.#size--
+    this.#quota.add(this.#owners.get(queue), -1)
+    this.#owners.delete(queue)
   }
 
   #unload({ id, counts }: QueueGroup): void {

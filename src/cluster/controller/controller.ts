@@ -19,6 +19,8 @@ import {
   requireRoomForConfigs,
   requireRoomForReplicas,
   requireRoomForTopic,
+  requireShareOfReplicas,
+  requireShareOfTopics,
   requireSmallTopic,
 } from './limits.ts'
 import { type PlaceableBroker, placeReplicas, placerOf, requireKnownNodes } from './placement.ts'
@@ -60,6 +62,8 @@ export interface ControllerSettings {
   defaultReplicationFactor: number
   topicsMax: number
   partitionsMax: number
+  /** Returns whether a user gets only a share of these two limits. */
+  hasShare?: (user: Owner) => boolean
   reservedTopics?: ReadonlyMap<string, number> | undefined
 }
 
@@ -107,7 +111,7 @@ export class Controller {
    * changes must be appended together.
    */
   createTopic(topic: NewTopic, place: Placement): { topicId: string; changes: MetadataChange[] } {
-    const { name } = topic
+    const { name, owner } = topic
     this.#requireFreeName(name)
     const configs = topic.configs()
     const given = [...topic.assignments]
@@ -118,14 +122,18 @@ export class Controller {
     if (!isExempt) requireRoomForTopic(this.#settings.topicsMax, this.#metadata)
     requireSmallTopic(assignments.length, this.#settings.partitionsMax)
     if (!isExempt) requireRoomForReplicas(assignments, this.#settings.partitionsMax, this.#metadata)
+    if (!isExempt && this.#settings.hasShare?.(owner)) {
+      requireShareOfTopics(owner, this.#settings.topicsMax, this.#metadata)
+      requireShareOfReplicas(owner, assignments, this.#settings.partitionsMax, this.#metadata)
+    }
     const topicId = newUuid(this.#random)
     const changes: MetadataChange[] = [
-      { type: 'topic', topicId, value: { name } },
+      { type: 'topic', topicId, value: { name, ...(owner !== undefined && { owner }) } },
       ...assignments.map((nodes, index) => addPartition(topicId, index, nodes, place, placedBy)),
     ]
     if (configs.size > 0) {
       const resource = { resourceType: ConfigResource.TOPIC, resourceName: name }
-      const change = { type: 'config', ...resource, value: configs, owner: topic.owner } as const
+      const change = { type: 'config', ...resource, value: configs, owner } as const
       if (!isExempt) requireRoomForConfigs(change, this.#metadata)
       changes.push(change)
     }
@@ -148,6 +156,7 @@ export class Controller {
     count: number,
     assignments: readonly (readonly number[])[] | null,
     place: Placement,
+    requester?: Owner,
   ): MetadataChange[] {
     const present = topic.partitions.length
     if (count < present) {
@@ -174,6 +183,10 @@ export class Controller {
       requireSameFactor(replicas, factor)
     }
     requireRoomForReplicas(nodes, this.#settings.partitionsMax, this.#metadata)
+    if (this.#settings.hasShare?.(requester)) {
+      const owner = this.#metadata.topicOwners.ownerOf(topic.topicId)
+      requireShareOfReplicas(owner, nodes, this.#settings.partitionsMax, this.#metadata)
+    }
     const placedBy = placerOf(this.#metadata, assignments !== null)
     return nodes.map((replicas, i) => addPartition(topic.topicId, present + i, replicas, place, placedBy))
   }

@@ -5,6 +5,7 @@
  * refusing it could cost data.
  */
 
+import { isFairShare, type Owner } from '../../base/owner-quota.ts'
 import { KafkaError, LimitError } from '../../protocol/errors.ts'
 import { ConfigResource, type Metadata } from '../metadata/metadata.ts'
 import { type ConfigChange, configBytesOf, type StoredConfigs } from '../metadata/resource-configs.ts'
@@ -53,6 +54,34 @@ export function requireRoomForReplicas(
     const present = partitionsOn(nodeId, metadata)
     if (present + length <= max) continue
     const text = `a broker holds at most ${max} partitions (loggerhead.partitions.max), and broker ${nodeId} would get ${length} on top of its ${present}`
+    throw new LimitError('loggerhead.partitions.max', 'POLICY_VIOLATION', text)
+  }
+}
+
+const SHARE_REMEDY = 'delete unused topics, or ask a super user'
+
+/** Throws if another topic would exceed a user's share of the topics. */
+export function requireShareOfTopics(owner: Owner, setting: number, metadata: Metadata): void {
+  const held = metadata.topicOwners.topicsOf(owner)
+  if (isFairShare(held + 1, topicsMaxOf(setting, metadata) - metadata.topicCount - 1)) return
+  const text = `${owner} has ${held} topics, which is one user's share of loggerhead.topics.max=${setting}: ${SHARE_REMEDY}`
+  throw new LimitError('loggerhead.topics.max', 'POLICY_VIOLATION', text)
+}
+
+/**
+ * Throws if new partitions would exceed their owner's share of a broker. Topics without an owner have one
+ * share.
+ */
+export function requireShareOfReplicas(
+  owner: Owner,
+  assignments: readonly (readonly number[])[],
+  max: number,
+  metadata: Metadata,
+): void {
+  for (const [nodeId, { length }] of Map.groupBy(assignments.flat(), nodeId => nodeId)) {
+    const held = metadata.topicOwners.replicasOf(owner, nodeId) + length
+    if (isFairShare(held, max - partitionsOn(nodeId, metadata) - length)) continue
+    const text = `the topic's creator would have ${held} partitions on broker ${nodeId}, which exceeds one user's share of loggerhead.partitions.max=${max}: ${SHARE_REMEDY}`
     throw new LimitError('loggerhead.partitions.max', 'POLICY_VIOLATION', text)
   }
 }

@@ -34,7 +34,11 @@ import { decodeTierChange, encodeTierChange, type TierChange } from './tier-tabl
 
 /** One change of the metadata. A null value removes the object. */
 export type MetadataChange =
-  | { type: 'topic'; topicId: string; value: { name: string; partitions?: readonly PartitionImage[] } | null }
+  | {
+      type: 'topic'
+      topicId: string
+      value: { name: string; owner?: string; partitions?: readonly PartitionImage[] } | null
+    }
   | { type: 'partition'; topicId: string; index: number; value: PartitionImage | null }
   | { type: 'broker'; nodeId: number; value: BrokerImage | null }
   | { type: 'featureLevel'; name: string; level: number }
@@ -124,7 +128,7 @@ export function encodeChange(change: MetadataChange): KeyedBytes {
         MetadataRecordType.TOPIC,
         encode(TopicMetadataKey, VERSION, { topicId: change.topicId }),
       )
-      const value = change.value && { name: change.value.name }
+      const value = change.value && { name: change.value.name, owner: change.value.owner ?? null }
       return { key, value: value && tagged(TOPIC_VERSION, encode(TopicMetadataValue, TOPIC_VERSION, value)) }
     }
     case 'partition': {
@@ -203,8 +207,9 @@ export function decodeChange(key: Buffer, value: Buffer | null): MetadataChange 
     case MetadataRecordType.TOPIC: {
       const { topicId } = decode(TopicMetadataKey, VERSION, body)
       if (!content) return { type: 'topic', topicId, value: null }
-      const { name, partitions } = decode(TopicMetadataValue, version, content)
-      return { type: 'topic', topicId, value: { name, partitions: partitions.map(partitionOf) } }
+      const { name, owner, partitions } = decode(TopicMetadataValue, version, content)
+      const topic = { name, ...(owner !== null && { owner }), partitions: partitions.map(partitionOf) }
+      return { type: 'topic', topicId, value: topic }
     }
     case MetadataRecordType.PARTITION: {
       const { topicId, partitionIndex: index } = decode(PartitionMetadataKey, VERSION, body)

@@ -35,6 +35,7 @@ import { partitionInterner } from './partition-image.ts'
 import { ReplicaCounts } from './replica-counts.ts'
 import { ResourceConfigs } from './resource-configs.ts'
 import { TierTable } from './tier-table.ts'
+import { TopicOwners } from './topic-owners.ts'
 
 export { goalOf, isReassigning, nodesOf, replicasOf } from './partition-image.ts'
 
@@ -75,6 +76,7 @@ export class Metadata {
   readonly #names: string[] = []
   readonly #images = partitionInterner()
   readonly counts = new ReplicaCounts()
+  readonly topicOwners = new TopicOwners()
   /** Called for each partition that is added, changed or removed, before `findTopic` shows the change. */
   readonly onPartitionChange = new Subscribers<
     [topicId: string, index: number, before: PartitionImage | undefined, after: PartitionImage | undefined]
@@ -352,10 +354,7 @@ export class Metadata {
     return end - from
   }
 
-  #replayTopic(
-    topicId: string,
-    value: { name: string; partitions?: readonly PartitionImage[] } | null,
-  ): void {
+  #replayTopic(topicId: string, value: Extract<MetadataChange, { type: 'topic' }>['value']): void {
     const before = this.#byId.get(topicId)
     if (before) {
       for (const [index, image] of before.partitions.entries()) this.#count(topicId, index, image, undefined)
@@ -363,6 +362,7 @@ export class Metadata {
       this.#byMetricName.delete(metricNameOf(before.name))
       this.onTopicChange.notify(before.name)
     }
+    this.topicOwners.assign(topicId, value?.owner)
     if (!value) {
       this.#byId.delete(topicId)
       return
@@ -383,6 +383,8 @@ export class Metadata {
   #count(topicId: string, index: number, before?: PartitionImage, after?: PartitionImage): void {
     if (before) this.counts.count(topicId, index, before, -1)
     if (after) this.counts.count(topicId, index, after, 1)
+    if (before) this.topicOwners.count(topicId, before, -1)
+    if (after) this.topicOwners.count(topicId, after, 1)
     this.onPartitionChange.notify(topicId, index, before, after)
   }
 

@@ -57,8 +57,8 @@ export class GroupMemory {
   allows({ id, bytes }: SizedGroup, growth: number, priority = PRIORITY_OF_MEMBERS): boolean {
     if (growth <= 0) return true
     const room = priority * (this.limit - this.usedBytes - growth)
-    if (bytes + growth <= room && isFairShare(this.quota.heldBy(this.owners.get(id)) + growth, room))
-      return true
+    const held = this.quota.presumedHeldBy(this.owners.get(id))
+    if (bytes + growth <= room && isFairShare(held + growth, room)) return true
     this.#settings.onLimit(LIMIT)
     return false
   }

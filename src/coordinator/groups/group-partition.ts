@@ -167,8 +167,9 @@ export class GroupPartition implements PartitionCoordinator {
     if (groupId === undefined || this.#groups.has(groupId)) return
     const { memory } = this.world
     memory.require({ id: groupId, bytes: 0 }, GROUP_BYTES + footprintOf(groupId), true)
-    const owned = memory.counts.heldBy(memory.owners.get(groupId))
-    if (isFairShare(owned + 1, groupsMax - this.#countGroups() - 1)) return
+    const count = this.#countGroups()
+    const owned = memory.counts.presumedHeldBy(memory.owners.get(groupId), count)
+    if (isFairShare(owned + 1, groupsMax - count - 1)) return
     onLimit('loggerhead.groups.max')
     throw new KafkaError(
       'GROUP_MAX_SIZE_REACHED',

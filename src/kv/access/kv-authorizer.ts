@@ -5,6 +5,8 @@
  * - A client that the Kafka listeners would refuse has only the roles that its user was granted in the store.
  * - As long as a client need not log in, `isOpenTo` is all that its request costs.
  */
+
+import type { Owner } from '../../base/owner-quota.ts'
 import { CERTIFICATE_SUBJECT, CLIENT_HOST, type RpcHeaders } from '../../base/rpc.ts'
 import { loginOriginOf } from '../../security/password-logins.ts'
 import { KvError } from '../errors.ts'
@@ -100,6 +102,11 @@ export class KvAuthorizer {
   /** Rejects unless a client has logged in. Returns undefined if it does not have to. */
   requireLogin(headers: RpcHeaders): Promise<void> | undefined {
     return this.isOpenTo(headers) ? undefined : this.rightsOf(headers).then(rights => rights.requireLogin())
+  }
+
+  /** Returns the user towards whose share a client's leases and watches count. */
+  async ownerOf(headers: RpcHeaders): Promise<Owner> {
+    return this.isOpenTo(headers) ? undefined : this.userOf(headers)
   }
 
   /** Returns the rights of a user who has logged in with a password, from an address. */

@@ -28,6 +28,11 @@ export class Permit {
     this.#options = options
   }
 
+  /** The user who has logged in, as of the last check. */
+  get user(): string | undefined {
+    return this.#rights?.user
+  }
+
   /** Rejects if the client has no right to the next answer. Returns undefined if nothing has changed. */
   check(): Promise<void> | undefined {
     return this.#changes === this.#options.authorizer.changes ? undefined : this.#ask()

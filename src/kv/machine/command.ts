@@ -17,6 +17,7 @@ import {
   id64,
   int64,
   message,
+  string,
   unsignedId64,
 } from '../../protocol/protobuf/protobuf-message.ts'
 import { DecodeError } from '../../protocol/reader.ts'
@@ -56,7 +57,7 @@ export type AlarmChange = DecodedMessage<typeof AlarmChange>
 const Command = {
   txn: message(1, TxnRequest),
   /** Grants a lease. `ttl` is in seconds. */
-  grant: message(2, { lease: id64(1), ttl: int64(2) }),
+  grant: message(2, { lease: id64(1), ttl: int64(2), owner: string(3) }),
   /** Ends a lease, and deletes its keys. */
   revoke: message(3, { lease: id64(1) }),
   /** Forgets what was replaced before a revision. */

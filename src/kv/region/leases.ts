@@ -8,9 +8,11 @@
  * finds it alive, and puts it into a later one. So a round costs as much as the leases that are due in it.
  */
 import { type Clock, nextTurn, pause, type Timer } from '../../base/clock.ts'
+import { isFairShare, type Owner, OwnerQuota } from '../../base/owner-quota.ts'
 
 interface Lease {
   readonly id: bigint
+  readonly owner: Owner
   readonly ttlMs: number
   renewedAt: number
   /** Number of the round in which the lease is looked at. */
@@ -46,6 +48,8 @@ export class Leases {
   readonly #leases = new Map<bigint, Lease>()
   /** The rounds that have leases, by their number. A round is due at its number times `ROUND_MS`. */
   readonly #wheel = new Map<number, Set<Lease>>()
+  /** Only the grant in the log names the owner, so leases from a checkpoint have none. */
+  #quota = new OwnerQuota()
   #nextRound = 0
   #ending: Ending | undefined
   /** Exists while a round is planned or runs. */
@@ -66,10 +70,16 @@ export class Leases {
     return [...this.#leases.keys()]
   }
 
+  hasRoomFor(owner: Owner, limit: number): boolean {
+    return isFairShare(this.#quota.presumedHeldBy(owner) + 1, limit - this.count - 1)
+  }
+
   /** Notes a lease that was granted. `ttl` is in seconds. */
-  add(id: bigint, ttl: number): void {
+  add(id: bigint, ttl: number, owner?: Owner): void {
+    this.remove(id)
+    this.#quota.add(owner, 1)
     const now = this.#options.clock.mono()
-    const lease = { id, ttlMs: ttl * 1_000, renewedAt: now, round: 0 }
+    const lease = { id, owner, ttlMs: ttl * 1_000, renewedAt: now, round: 0 }
     if (!this.#timer) this.#nextRound = Math.ceil(now / ROUND_MS)
     this.#leases.set(id, lease)
     this.#plan(lease, now + lease.ttlMs)
@@ -78,7 +88,9 @@ export class Leases {
 
   remove(id: bigint): void {
     const lease = this.#leases.get(id)
-    if (lease) this.#unplan(lease)
+    if (!lease) return
+    this.#unplan(lease)
+    this.#quota.add(lease.owner, -1)
     this.#leases.delete(id)
   }
 
@@ -111,6 +123,7 @@ export class Leases {
   clear(): void {
     this.#giveUpEnding()
     this.#leases.clear()
+    this.#quota = new OwnerQuota()
     for (const round of this.#wheel.values()) round.clear()
     this.#wheel.clear()
   }

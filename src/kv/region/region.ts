@@ -433,7 +433,7 @@ export class Region {
   #noteSideEffects({ grant, revoke, compact, compactStore, restore }: Command): void {
     if (restore?.replaces) this.leases.clear()
     if (restore || compactStore?.followsLoss) this.#noteReplaced()
-    if (grant) this.leases.add(grant.lease, grant.ttl)
+    if (grant) this.leases.add(grant.lease, grant.ttl, grant.owner || undefined)
     if (revoke) this.leases.remove(revoke.lease)
     if (compact) this.cleaner.run().catch(error => this.#fail(error))
   }

@@ -1,4 +1,6 @@
 /** Grants the leases that clients ask for, with etcd's bounds for their time. */
+
+import type { Owner } from '../../base/owner-quota.ts'
 import type { Random } from '../../base/random.ts'
 import { KvError } from '../errors.ts'
 import type { KvStore } from './kv-store.ts'
@@ -12,11 +14,12 @@ export async function grantLease(
   store: KvStore,
   random: Random,
   wanted: { readonly ttl: number; readonly id?: bigint },
+  owner: Owner,
 ): Promise<{ readonly id: bigint; readonly ttl: number }> {
   if (wanted.ttl > TTL_MAX) throw new KvError('LEASE_TTL_TOO_LARGE')
   const id = wanted.id || newLeaseId(random)
   const ttl = Math.max(wanted.ttl, TTL_MIN)
-  await store.propose({ grant: { lease: id, ttl } })
+  await store.propose({ grant: { lease: id, ttl, ...(owner !== undefined && { owner }) } })
   return { id, ttl }
 }
 

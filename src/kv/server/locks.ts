@@ -5,6 +5,8 @@
  * turn. A participant that gives up deletes its key, and one that has gone loses its key with its lease. The
  * clients of etcd do the same, so they can take part as well.
  */
+
+import type { Owner } from '../../base/owner-quota.ts'
 import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { isKvError, KvError } from '../errors.ts'
 import {
@@ -83,7 +85,12 @@ export class Locks {
    * Resolves when a place has the turn, with the revision of the store, or when it is lost, with undefined.
    * Rejects if the signal is aborted, and gives up the place.
    */
-  async whenFirst(name: Buffer, place: LockWaiter, signal: AbortSignal): Promise<number | undefined> {
+  async whenFirst(
+    name: Buffer,
+    place: LockWaiter,
+    signal: AbortSignal,
+    owner?: Owner,
+  ): Promise<number | undefined> {
     try {
       return await this.#places.use(name, async read => {
         for (let since = place.revision; ; ) {
@@ -92,7 +99,7 @@ export class Locks {
           if (!list.has(place)) return undefined
           const previous = list.before(place)
           if (!previous) return list.revision
-          since = await this.#whenDeleted([place.key, previous.key], list.revision, signal)
+          since = await this.#whenDeleted([place.key, previous.key], list.revision, signal, owner)
         }
       })
     } catch (error) {
@@ -113,24 +120,24 @@ export class Locks {
   }
 
   /** Yields who has the turn, and each change of its value, until the signal is aborted. */
-  async *observe(name: Buffer, signal: AbortSignal): AsyncIterable<Leader> {
+  async *observe(name: Buffer, signal: AbortSignal, owner?: Owner): AsyncIterable<Leader> {
     const { key, rangeEnd } = allOf(name)
     while (!signal.aborted) {
       const { revision, kv } = await this.findFirst(name)
       if (!kv) {
         // The first key that is put has the turn.
-        await this.#next(spanOf(key, rangeEnd), type => type === EventType.PUT, revision, signal)
+        await this.#next(spanOf(key, rangeEnd), type => type === EventType.PUT, revision, signal, owner)
         continue
       }
       yield { revision, kv }
-      yield* this.#valuesOf(kv.key, revision, signal)
+      yield* this.#valuesOf(kv.key, revision, signal, owner)
     }
   }
 
   /** Yields the values that a key gets after a revision, until it is deleted. */
-  async *#valuesOf(key: Buffer, after: number, signal: AbortSignal): AsyncIterable<Leader> {
+  async *#valuesOf(key: Buffer, after: number, signal: AbortSignal, owner: Owner): AsyncIterable<Leader> {
     const span = spanOf(key, NO_BYTES)
-    const options = { span, startRevision: after + 1, isWanted: () => true }
+    const options = { span, owner, startRevision: after + 1, isWanted: () => true }
     try {
       for await (const { revision, events } of this.#store.watches.watch(options, signal)) {
         for (const { type, kv } of events) {
@@ -144,12 +151,17 @@ export class Locks {
   }
 
   /** Resolves when one of two keys was deleted after a revision. Returns a revision that has the change. */
-  async #whenDeleted(keys: readonly Buffer[], after: number, signal: AbortSignal): Promise<number> {
+  async #whenDeleted(
+    keys: readonly Buffer[],
+    after: number,
+    signal: AbortSignal,
+    owner: Owner,
+  ): Promise<number> {
     const [from, last] = keys.toSorted(Buffer.compare)
     const span = { from: from!, to: spanOf(last!, NO_BYTES).to! }
     const isWanted = (type: number, key: Buffer) =>
       type === EventType.DELETE && keys.some(one => one.equals(key))
-    const revision = await this.#next(span, isWanted, after, signal)
+    const revision = await this.#next(span, isWanted, after, signal, owner)
     signal.throwIfAborted()
     return revision
   }
@@ -163,9 +175,11 @@ export class Locks {
     isWanted: (type: number, key: Buffer) => boolean,
     after: number,
     signal: AbortSignal,
+    owner: Owner,
   ): Promise<number> {
     const options = {
       span,
+      owner,
       startRevision: after + 1,
       isWanted: ({ type, kv }: { type: number; kv: KeyValue }) => isWanted(type, kv.key),
     }

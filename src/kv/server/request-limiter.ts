@@ -119,7 +119,8 @@ export class RequestLimiter {
     const encoded = encodeCommand(command)
     const { max } = limits
     if (encoded.length > max.requestBytes) limits.refuse('requestBytes', 'REQUEST_TOO_LARGE')
-    if (command.grant && region.leases.count >= max.leases) limits.refuse('leases', 'TOO_MANY_REQUESTS')
+    if (command.grant && !region.leases.hasRoomFor(command.grant.owner, max.leases))
+      limits.refuse('leases', 'TOO_MANY_REQUESTS')
     const { items, copies } = countsOf(txn ?? {})
     // The quota learns of copied values only afterwards. So not too many of them must be on their way.
     const copiedBytes = copies > 0 ? Math.min(copies * max.requestBytes, PLAN_LIMITS.copiedBytes) : 0

@@ -8,6 +8,8 @@
  * - A watcher without room leaves its source, and goes on from the engine when its reader has caught up. If
  *   there is no room for even one revision, the reader gets that one from the engine, part by part.
  */
+
+import type { Owner } from '../../base/owner-quota.ts'
 import type { Limits } from '../limits.ts'
 import { sizeOf } from '../machine/history.ts'
 import type { ReadScheduler } from '../machine/read-scheduler.ts'
@@ -17,6 +19,7 @@ import type { ChangeSource } from './change-source.ts'
 import { StoredChanges } from './stored-changes.ts'
 
 export interface WatchOptions {
+  readonly owner?: Owner
   readonly span: Span
   /** First revision whose changes are wanted. 0 means those after the call. */
   readonly startRevision: number
@@ -131,6 +134,7 @@ function priceOf({ bytes, holders }: SharedChange): number {
 
 export class Watcher {
   readonly span: Span
+  readonly owner: Owner
   readonly #options: WatchOptions
   readonly #context: WatcherContext
   readonly #onReady: () => void
@@ -155,6 +159,7 @@ export class Watcher {
   /** `onReady` tells the reader to call `take`, and then `done`. It is not called again before that. */
   constructor(options: WatchOptions, context: WatcherContext, onReady: () => void) {
     this.span = options.span
+    this.owner = options.owner
     this.#options = options
     this.#context = context
     this.#onReady = onReady

@@ -15,6 +15,7 @@
  * - A revision can have any size. One that is too large for the memory is streamed from the engine.
  */
 import { type Clock, waitAtMost } from '../../base/clock.ts'
+import { type Owner, OwnerQuota } from '../../base/owner-quota.ts'
 import { KvError } from '../errors.ts'
 import type { Limits } from '../limits.ts'
 import { ReadScheduler } from '../machine/read-scheduler.ts'
@@ -54,7 +55,8 @@ export class Watches {
   readonly #watchers = new Set<Watcher>()
   readonly #feed: WatchFeed
   readonly #context: WatcherContext
-  #spanBytes = 0
+  readonly #counts = new OwnerQuota()
+  readonly #spanBytes = new OwnerQuota()
   #isClosed = false
 
   constructor(region: Region, limits: Limits, routing?: { readonly router: Router; readonly clock: Clock }) {
@@ -78,7 +80,8 @@ export class Watches {
       onClosed: watcher => {
         this.#watchers.delete(watcher)
         this.#leaveLane(watcher)
-        this.#spanBytes -= sizeOfSpan(watcher.span)
+        this.#counts.add(watcher.owner, -1)
+        this.#spanBytes.add(watcher.owner, -sizeOfSpan(watcher.span))
       },
     }
     /** Moves the watchers into lanes when the store is split. Returns whether it is. */
@@ -135,8 +138,12 @@ export class Watches {
   }
 
   /** Returns the error for the next watcher if there are too many, or if their keys are too long. */
-  findRefusal(): KvError | undefined {
-    if (this.#watchers.size < this.#limits.max.watchers && this.#spanBytes < SPAN_BYTES_MAX) return undefined
+  findRefusal(owner?: Owner): KvError | undefined {
+    if (
+      this.#counts.allows(owner, 1, this.#limits.max.watchers) &&
+      this.#spanBytes.allows(owner, 1, SPAN_BYTES_MAX)
+    )
+      return undefined
     this.#limits.note('watchers')
     return new KvError('TOO_MANY_REQUESTS')
   }
@@ -148,11 +155,12 @@ export class Watches {
 
   /** Begins a watch, which the caller must close. Throws if there are too many, or the store has stopped. */
   open(options: WatchOptions, onReady: () => void): Watcher {
-    const refusal = this.#isClosed ? new KvError('STOPPED') : this.findRefusal()
+    const refusal = this.#isClosed ? new KvError('STOPPED') : this.findRefusal(options.owner)
     if (refusal) throw refusal
     const watcher = new Watcher(options, this.#context, onReady)
     this.#watchers.add(watcher)
-    this.#spanBytes += sizeOfSpan(options.span)
+    this.#counts.add(options.owner, 1)
+    this.#spanBytes.add(options.owner, sizeOfSpan(options.span))
     this.#context.resume(watcher)
     return watcher
   }

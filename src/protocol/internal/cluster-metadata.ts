@@ -65,6 +65,7 @@ export const TopicMetadataValue = message('TopicMetadataValue', {
     })
       .until(0)
       .default([]),
+    owner: string.nullable().default(null).tagged(0),
   },
 })
 

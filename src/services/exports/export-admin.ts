@@ -14,7 +14,7 @@ import { ipPrefixOf, isLoopbackIp } from '../../base/ip-address.ts'
 import { type BlobLog, type BlobLogs, type BlobMachine, Refusal } from '../../blob-log/blob-log.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { Operation } from '../../security/acl.ts'
-import type { Principal } from '../../security/authorizer.ts'
+import { ownerOf, type Principal } from '../../security/authorizer.ts'
 import { failureOf, refusal } from '../api/failure.ts'
 import type { Endpoint } from '../endpoints.ts'
 import type { ExportAccess, ExportRow, ExportState, ExportView } from '../export-access.ts'
@@ -118,7 +118,7 @@ export class ExportAdmin implements ExportAccess {
 
   async create(name: string, input: unknown): Promise<object> {
     const { logs } = this.#context
-    const log = await logs.create(name).catch(async error => {
+    const log = await logs.create(name, ownerOf(this.#principal.user)).catch(async error => {
       const found = await logs.find(name, true)
       if (!found) throw error
       return found

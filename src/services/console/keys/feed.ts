@@ -34,7 +34,7 @@ export async function* followChanges(user: StoreUser, span: Span, after: number,
   const isWanted = ({ kv }: KvEvent) => spans.some(one => isIn(kv.key, one))
   const ended = new AbortController()
   const watch = store.watches.watch(
-    { span: hullOf(spans), startRevision, isWanted },
+    { span: hullOf(spans), startRevision, isWanted, owner: user.rights.user },
     AbortSignal.any([signal, ended.signal]),
   )
   let [newest, count]: [KvEvent[], number] = [[], 0]

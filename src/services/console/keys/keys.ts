@@ -4,6 +4,7 @@
  * Invariants: a read sees this broker's replica, and a write names the revision that it replaces.
  */
 import * as v from 'valibot'
+import type { Owner } from '../../../base/owner-quota.ts'
 import { Compare, CompareTarget, DeleteRangeRequest, PutRequest, RequestOp } from '../../../kv/messages.ts'
 import type { Version } from '../../../kv/mvcc/view.ts'
 import { grantLease } from '../../../kv/server/grant-lease.ts'
@@ -127,8 +128,8 @@ export const keyRoutes = {
       const value = Buffer.from(text, encoding)
       if (encoding === 'hex' && 2 * value.length !== text.length)
         throw refusal(400, 'INVALID_REQUEST', 'the value must be pairs of hexadecimal digits')
-      return compareAndSet(input, call, async (key, store) => {
-        const lease = ttl === undefined ? 0n : (await grantLease(store, call.host.random, { ttl })).id
+      return compareAndSet(input, call, async (key, store, owner) => {
+        const lease = ttl === undefined ? 0n : (await grantLease(store, call.host.random, { ttl }, owner)).id
         const ignoreLease = ttl === undefined && input.revision > 0
         return { put: completeMessage(PutRequest, { key, value, lease, ignoreLease }) }
       })
@@ -176,7 +177,7 @@ async function historyOf(newest: Version, store: KvStore) {
 async function compareAndSet(
   input: { key: string; revision: number },
   call: Call,
-  prepare: (key: Buffer, store: KvStore) => Promise<Partial<RequestOp>>,
+  prepare: (key: Buffer, store: KvStore, owner: Owner) => Promise<Partial<RequestOp>>,
 ): Promise<{ revision: number }> {
   const [user, key] = [await StoreUser.of(call), parseKey(input.key)]
   user.require('write', key)
@@ -187,7 +188,7 @@ async function compareAndSet(
   const { store } = await user.node.open()
   const { succeeded, header } = await store.transact({
     compare: [completeMessage(Compare, { key, target: CompareTarget.MOD, modRevision: input.revision })],
-    success: [completeMessage(RequestOp, await prepare(key, store))],
+    success: [completeMessage(RequestOp, await prepare(key, store, user.rights.user))],
   })
   if (succeeded) return { revision: header!.revision! }
   if (input.revision === 0) throw refusal(409, 'KEY_EXISTS', 'this key exists already')

@@ -1,5 +1,6 @@
 /** etcd's service `Election`: one of several clients leads, and others can see who it is. */
 import type { Random } from '../../../base/random.ts'
+import type { KvAuthorizer } from '../../../kv/access/kv-authorizer.ts'
 import { KvError } from '../../../kv/errors.ts'
 import { KeyValue, ResponseHeader } from '../../../kv/messages.ts'
 import { Locks } from '../../../kv/server/locks.ts'
@@ -24,15 +25,16 @@ const LeaderResponse = { header, kv: message(2, KeyValue) }
 const ProclaimRequest = { leader: message(1, LeaderKey), value: bytes(2) }
 const ResignRequest = { leader: message(1, LeaderKey) }
 
-export function electionMethods(node: StoreNode, random: Random): EtcdMethods {
+export function electionMethods(node: StoreNode, random: Random, authorizer: KvAuthorizer): EtcdMethods {
   const { store } = node
   const locks = new Locks(store)
   return {
-    Campaign: waiting(CampaignRequest, CampaignResponse, ({ name, value, ...request }, signal) =>
+    Campaign: waiting(CampaignRequest, CampaignResponse, ({ name, value, ...request }, signal, headers) =>
       withoutStatus(async () => {
-        const lease = await leaseOf(store, random, request.lease)
+        const owner = await authorizer.ownerOf(headers)
+        const lease = await leaseOf(store, random, request.lease, owner)
         const { place, newest } = await locks.join(name, lease, value)
-        const isFirst = await locks.whenFirst(name, place, signal)
+        const isFirst = await locks.whenFirst(name, place, signal, owner)
         if (isFirst === undefined) throw new KvError('NOT_LEADER')
         const leader = { name, key: place.key, rev: place.revision, lease }
         return { header: headerOf(node, newest), leader }
@@ -51,9 +53,10 @@ export function electionMethods(node: StoreNode, random: Random): EtcdMethods {
         return { header: headerOf(node, revision), kv }
       }),
     ),
-    Observe: serverStreaming(LeaderRequest, LeaderResponse, ({ name }, { send, signal }) =>
+    Observe: serverStreaming(LeaderRequest, LeaderResponse, ({ name }, { send, signal, headers }) =>
       withoutStatus(async () => {
-        for await (const { revision, kv } of locks.observe(name, signal))
+        const owner = await authorizer.ownerOf(headers)
+        for await (const { revision, kv } of locks.observe(name, signal, owner))
           await send({ header: headerOf(node, revision), kv })
       }),
     ),

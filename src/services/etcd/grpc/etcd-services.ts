@@ -30,13 +30,13 @@ export function etcdServices(
   const { random, authorizer } = options
   const services = {
     'etcdserverpb.KV': kvMethods(node, authorizer),
-    'etcdserverpb.Lease': leaseMethods(node, random),
+    'etcdserverpb.Lease': leaseMethods(node, random, authorizer),
     'etcdserverpb.Cluster': clusterMethods(node),
     'etcdserverpb.Maintenance': { ...maintenanceMethods(node, options.clock), ...snapshotMethods(node) },
     'etcdserverpb.Watch': watchMethods(node, options),
     'etcdserverpb.Auth': authMethods(node, authorizer),
-    'v3lockpb.Lock': lockMethods(node, random),
-    'v3electionpb.Election': electionMethods(node, random),
+    'v3lockpb.Lock': lockMethods(node, random, authorizer),
+    'v3electionpb.Election': electionMethods(node, random, authorizer),
     'loggerhead.Snapshots': restoreMethods(node),
     'loggerhead.Regions': regionMethods(node),
     'grpc.health.v1.Health': healthMethods(node),

@@ -1,6 +1,9 @@
 import { expect, test } from 'vitest'
+import { ManualClock } from '../../../../test/support/manual-clock.ts'
 import { MemoryStore } from '../../../../test/support/memory-store.ts'
+import { MemoryAccounts } from '../../../../test/support/store-accounts.ts'
 import { SeededRandom } from '../../../base/random.ts'
+import { KvAuthorizer } from '../../../kv/access/kv-authorizer.ts'
 import { leaseMethods } from './lease-service.ts'
 import type { StoreNode } from './store-node.ts'
 
@@ -18,7 +21,11 @@ test('the renewals of one stream share their round trips to the leader, and are 
     await roundTrip
     return region.answer(question)
   }
-  const { LeaseKeepAlive } = leaseMethods({ store, term: 1 } as StoreNode, new SeededRandom(1))
+  const { LeaseKeepAlive } = leaseMethods(
+    { store, term: 1 } as StoreNode,
+    new SeededRandom(1),
+    new KvAuthorizer(new MemoryAccounts(new ManualClock())),
+  )
   if (!LeaseKeepAlive || !('stream' in LeaseKeepAlive)) throw new Error('renewals need a stream')
   const answers: unknown[] = []
   await LeaseKeepAlive.stream({

@@ -1,6 +1,7 @@
 /** etcd's service `Lease`: keys that end unless their client renews them. */
 import type { Random } from '../../../base/random.ts'
 import { Semaphore } from '../../../base/semaphore.ts'
+import type { KvAuthorizer } from '../../../kv/access/kv-authorizer.ts'
 import { ResponseHeader } from '../../../kv/messages.ts'
 import { grantLease } from '../../../kv/server/grant-lease.ts'
 import {
@@ -38,7 +39,7 @@ export const LeaseLeasesResponse = { header, leases: repeated(message(2, LeaseRe
 const BATCH_MAX = 256
 const RENEWALS_MAX = 16 * BATCH_MAX
 
-export function leaseMethods(node: StoreNode, random: Random): EtcdMethods {
+export function leaseMethods(node: StoreNode, random: Random, authorizer: KvAuthorizer): EtcdMethods {
   const { store } = node
   const { region } = store
   const renewing = new Semaphore(RENEWALS_MAX)
@@ -51,8 +52,8 @@ export function leaseMethods(node: StoreNode, random: Random): EtcdMethods {
     return Promise.all(times)
   }
   return {
-    LeaseGrant: unary(LeaseGrantRequest, LeaseGrantResponse, async request => {
-      const granted = await grantLease(node.store, random, request)
+    LeaseGrant: unary(LeaseGrantRequest, LeaseGrantResponse, async (request, headers) => {
+      const granted = await grantLease(node.store, random, request, await authorizer.ownerOf(headers))
       return { header: headerOf(node), ...granted }
     }),
     LeaseRevoke: unary(LeaseRequest, LeaseRevokeResponse, async ({ id }) => {

@@ -1,5 +1,6 @@
 /** etcd's service `Lock`: only one client at a time has the lock with a name. */
 import type { Random } from '../../../base/random.ts'
+import type { KvAuthorizer } from '../../../kv/access/kv-authorizer.ts'
 import { KvError } from '../../../kv/errors.ts'
 import { ResponseHeader } from '../../../kv/messages.ts'
 import { Locks } from '../../../kv/server/locks.ts'
@@ -16,14 +17,15 @@ const UnlockResponse = { header: message(1, ResponseHeader) }
 
 const NO_VALUE = Buffer.alloc(0)
 
-export function lockMethods(node: StoreNode, random: Random): EtcdMethods {
+export function lockMethods(node: StoreNode, random: Random, authorizer: KvAuthorizer): EtcdMethods {
   const { store } = node
   const locks = new Locks(store)
   return {
-    Lock: waiting(LockRequest, LockResponse, ({ name, lease }, signal) =>
+    Lock: waiting(LockRequest, LockResponse, ({ name, lease }, signal, headers) =>
       withoutStatus(async () => {
-        const { place } = await locks.join(name, await leaseOf(store, random, lease), NO_VALUE)
-        const revision = await locks.whenFirst(name, place, signal)
+        const owner = await authorizer.ownerOf(headers)
+        const { place } = await locks.join(name, await leaseOf(store, random, lease, owner), NO_VALUE)
+        const revision = await locks.whenFirst(name, place, signal, owner)
         if (revision === undefined) throw new KvError('LOCK_LOST')
         return { header: headerOf(node, revision), key: place.key }
       }),

@@ -4,6 +4,8 @@
  * In etcd, these services are clients of the store themselves. Their errors therefore have the store's
  * messages, but no status code.
  */
+
+import type { Owner } from '../../../base/owner-quota.ts'
 import type { Random } from '../../../base/random.ts'
 import { KvError, Status } from '../../../kv/errors.ts'
 import { grantLease } from '../../../kv/server/grant-lease.ts'
@@ -13,8 +15,8 @@ import type { KvStore } from '../../../kv/server/kv-store.ts'
 const TTL = 60
 
 /** Returns the lease of a client, or a new one if it has none. */
-export async function leaseOf(store: KvStore, random: Random, lease: bigint): Promise<bigint> {
-  return lease === 0n ? (await grantLease(store, random, { ttl: TTL })).id : lease
+export async function leaseOf(store: KvStore, random: Random, lease: bigint, owner: Owner): Promise<bigint> {
+  return lease === 0n ? (await grantLease(store, random, { ttl: TTL }, owner)).id : lease
 }
 
 /** Runs a call, and removes the status code from its error. */

@@ -138,7 +138,7 @@ class WatchStream {
     if (!denial) await this.#node.store.whenWatchable(create.startRevision)
     await this.#inTurn(async () => {
       if (this.#isOver) return
-      const cancelReason = denial || this.#refusalOf(create)
+      const cancelReason = denial || this.#refusalOf(create, permit)
       if (cancelReason) await this.#send({ watchId: NO_WATCH, created: true, canceled: true, cancelReason })
       else await this.#send({ watchId: this.#begin(create, permit), created: true })
     })
@@ -160,7 +160,7 @@ class WatchStream {
     const isWanted = ({ type }: KvEvent) => (type === EventType.PUT ? wantsPuts : wantsDeletions)
     const deliver = () => this.#deliver(running).then(() => watcher.done())
     const watcher: Watcher = this.#node.store.watches.open(
-      { span: spanOf(create.key, create.rangeEnd), startRevision, isWanted },
+      { span: spanOf(create.key, create.rangeEnd), startRevision, isWanted, owner: permit.user },
       () => void this.#inTurn(deliver),
     )
     const running = {
@@ -182,7 +182,7 @@ class WatchStream {
     return this.#running.has(watchId) || this.#failed.has(watchId)
   }
 
-  #refusalOf({ key, rangeEnd, watchId, startRevision }: Create): string | undefined {
+  #refusalOf({ key, rangeEnd, watchId, startRevision }: Create, { user }: Permit): string | undefined {
     if (Math.max(key.length, rangeEnd.length) > KEY_BYTES_MAX) return new KvError('REQUEST_TOO_LARGE').message
     if (startRevision < 0) return new KvError('COMPACTED').message
     if (!isIn(key, spanOf(key, rangeEnd))) return 'mvcc: watcher range is empty'
@@ -190,7 +190,7 @@ class WatchStream {
       return 'mvcc: duplicate watch ID provided on the WatchStream'
     const { limits, watches } = this.#node.store
     if (this.#running.size + this.#failed.size < limits.max.streamWatchers)
-      return watches.findRefusal()?.message
+      return watches.findRefusal(user)?.message
     limits.note('streamWatchers')
     return new KvError('TOO_MANY_REQUESTS').message
   }

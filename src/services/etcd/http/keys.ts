@@ -120,6 +120,7 @@ async function wait(
   const signal = AbortSignal.any([request.signal, ending.signal])
   try {
     const watch = {
+      owner: await authorizer.ownerOf(request.header),
       span: spanOf(key, NO_KEY),
       startRevision: isAfter ? revision + 1 : 0,
       isWanted: () => true,

@@ -1,5 +1,6 @@
 /** Creates, finds and deletes buckets. It checks no rights. */
 import type { BlobLogs } from '../../../blob-log/blob-log.ts'
+import { ownerOf } from '../../../security/authorizer.ts'
 import { s3Error } from '../state/errors.ts'
 import type { Bucket, BucketMachine } from '../state/machine.ts'
 
@@ -22,7 +23,7 @@ export async function createBucket(buckets: Buckets, name: string, owner: string
   const present = await buckets.find(name, true)
   if (present && !(await present.read('isClosed', {}))) return false
   await present?.delete()
-  const bucket = await buckets.create(name).catch(async error => {
+  const bucket = await buckets.create(name, ownerOf(owner)).catch(async error => {
     if (!(await buckets.find(name, true))) throw error
   })
   await bucket?.write('initialize', { owner })

@@ -2,7 +2,7 @@
  * Counts what each user has added to the registry, so that one cannot fill it for all (`base/owner-quota`).
  *
  * Confluent's records name no user. So the leader counts the writes that it has decided itself, and after a
- * failover everybody begins at zero, with a share of what is still free.
+ * failover it must presume who holds the rest.
  */
 import { type Owner, OwnerQuota } from '../../../base/owner-quota.ts'
 import type { RegistryState } from './state.ts'
@@ -21,16 +21,17 @@ export class UsageByOwner {
   /** Others may have deleted what a user has added, but nobody holds more than the registry has. */
   of(owner: Owner, total: Usage): Usage {
     const held = { ...total }
-    for (const kind of KINDS) held[kind] = Math.min(total[kind], this.#added[kind].heldBy(owner))
+    for (const kind of KINDS)
+      held[kind] = Math.min(total[kind], this.#added[kind].presumedHeldBy(owner, total[kind]))
     return held
   }
 
   /** Attributes a change of the registry's size to a user. */
   note(owner: Owner, before: Usage, after: Usage): void {
-    const held = this.of(owner, before)
     for (const kind of KINDS) {
       const added = this.#added[kind]
-      added.add(owner, Math.max(0, held[kind] + after[kind] - before[kind]) - added.heldBy(owner))
+      const held = Math.min(before[kind], added.heldBy(owner))
+      added.add(owner, Math.max(0, held + after[kind] - before[kind]) - added.heldBy(owner))
     }
   }
 }
