@@ -301,6 +301,7 @@ describe('the world outside is handed in:', () => {
         /^src\/base\/node\//,
         /^src\/storage\/log\/compaction\/cleaner-keys\.ts$/,
         /^src\/cluster\/links\/peer-proof\.ts$/,
+        /^src\/base\/collections\/long-key-map\.ts$/,
         // So are the hashes of passwords.
         /^src\/security\/hashes\.ts$/,
         // Reading a key store is deterministic as well.

@@ -9,6 +9,7 @@
  * - Only growth is refused. State above the limit can be loaded, shrunk and deleted.
  * - `used` is the sum of all calls of `add`. An owner who holds nothing takes no memory here.
  */
+import { LongKeyMap } from './collections/long-key-map.ts'
 
 /** A user's name. Undefined for clients without a login, and for state whose creator is unknown. */
 export type Owner = string | undefined
@@ -18,7 +19,7 @@ const HELD_PER_FREE = 4
 const PRESUMED_PER_HELD = 35
 
 export class OwnerQuota {
-  readonly #held = new Map<string, number>()
+  readonly #held = new LongKeyMap<number>()
   #used = 0
   #owned = 0
 

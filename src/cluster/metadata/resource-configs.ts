@@ -1,4 +1,6 @@
 /** The settings of all topics, groups and other resources, with the users who are responsible for them. */
+
+import { LongKeyMap } from '../../base/collections/long-key-map.ts'
 import { type Owner, OwnerQuota } from '../../base/owner-quota.ts'
 import type { Principal } from '../../security/authorizer.ts'
 
@@ -49,7 +51,7 @@ export class ResourceConfigs {
     const before = this.of(resourceType, resourceName)
     this.quota.add(before.owner, -configBytesOf(resourceName, before.value))
     if (before !== NONE) this.countsOf(resourceType).add(before.owner, -1)
-    const resources = this.#byType.get(resourceType) ?? new Map<string, StoredConfigs>()
+    const resources = this.#byType.get(resourceType) ?? new LongKeyMap<StoredConfigs>()
     this.#byType.set(resourceType, resources)
     if (value?.size) {
       resources.set(resourceName, { value, owner, runAs })

@@ -12,6 +12,8 @@
  *   takes over restores every group.
  * - Nothing that keeps a group at its size, or makes it smaller, is refused.
  */
+
+import { LongKeyMap } from '../../base/collections/long-key-map.ts'
 import { isFairShare, type Owner, OwnerQuota } from '../../base/owner-quota.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { GroupSettings } from './group-settings.ts'
@@ -39,7 +41,7 @@ export class GroupMemory {
   /** The number of groups that each user owns. */
   readonly counts = new OwnerQuota()
   /** The owners by group id, including that of a group which a request is about to create. */
-  readonly owners = new Map<string, Owner>()
+  readonly owners = new LongKeyMap<Owner>()
 
   constructor(settings: Pick<GroupSettings, 'memoryBytes' | 'onLimit'>) {
     this.#settings = settings

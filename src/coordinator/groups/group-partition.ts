@@ -11,6 +11,7 @@
 
 import { assert } from '../../base/assert.ts'
 import { TurnBudget } from '../../base/clock.ts'
+import { LongKeyMap } from '../../base/collections/long-key-map.ts'
 import { isFairShare, type Owner } from '../../base/owner-quota.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import type { KeyedRecord } from '../../protocol/logged-entry.ts'
@@ -63,9 +64,9 @@ export class GroupPartition implements PartitionCoordinator {
   readonly #context: PartitionContext
   readonly #rebalances: RebalanceHistory
   readonly #countGroups: () => number
-  readonly #groups = new Map<string, GroupEntry>()
+  readonly #groups = new LongKeyMap<GroupEntry>()
   /** The records of groups whose type the cluster's feature level does not allow yet, by group id. */
-  readonly #dormant = new Map<string, readonly StoredRecord[]>()
+  readonly #dormant = new LongKeyMap<readonly StoredRecord[]>()
   readonly #parked = new Map<number, Parked>()
   #lastRequestId = 0
   #isDropped = false

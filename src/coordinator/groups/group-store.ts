@@ -22,6 +22,7 @@
  * is stored for this: a transaction must not replace an offset that was committed later without one.
  */
 import { isPromise } from '../../base/built-ins.ts'
+import { LongKeyMap, LongKeySet } from '../../base/collections/long-key-map.ts'
 import { isEnd, type LoggedEnd, type LoggedEntry, type LoggedRecord } from '../../protocol/logged-entry.ts'
 import { prefixRange } from '../../storage/engine/prefix-range.ts'
 import type { Operation } from '../../storage/engine.ts'
@@ -56,7 +57,7 @@ export class GroupStore {
    * Encoded names of groups whose names are known to be in the store (as keys of kind `n`), as latin1
    * strings. Any other name is written with the group's next record, even if it may already be stored.
    */
-  readonly #names = new Set<string>()
+  readonly #names = new LongKeySet()
   /**
    * Encoded group name of the previous record. It is compared first, because most commits contain many
    * partitions of one group.
@@ -201,7 +202,7 @@ export class GroupStore {
    * One scan finds all, because the keys of kind `g`, `m` and `n` follow each other.
    */
   async groups(): Promise<Map<string, StoredRecord[]>> {
-    const groups = new Map<string, StoredRecord[]>()
+    const groups = new LongKeyMap<StoredRecord[]>()
     const range = { from: this.state.frontKey(GROUP), to: this.state.frontKey(NAME + 1) }
     for await (const entries of this.state.scan(range)) {
       for (const { key, value } of entries) {

@@ -5,6 +5,8 @@
  * An offset has the key that it has in the store: group, topic and partition. The time of a search does not
  * depend on the number of open transactions, because a client can have many.
  */
+
+import { LongKeyMap } from '../../base/collections/long-key-map.ts'
 import { OwnerQuota } from '../../base/owner-quota.ts'
 
 interface PendingOffset {
@@ -22,7 +24,7 @@ export class PendingOffsets {
   /** The offsets by producer id. */
   readonly #transactions = new Map<number, Set<PendingOffset>>()
   /** The offsets by group, and then by their whole key. Both are the bytes as a latin1 string. */
-  readonly #groups = new Map<string, Map<string, PendingOffset>>()
+  readonly #groups = new LongKeyMap<Map<string, PendingOffset>>()
   /** The estimated memory by group. */
   #bytes = new OwnerQuota()
 
@@ -37,7 +39,7 @@ export class PendingOffsets {
   add(producerId: number, key: Buffer): void {
     const group = groupOf(key)
     const name = key.toString('latin1')
-    const ofGroup = this.#groups.get(group) ?? new Map<string, PendingOffset>()
+    const ofGroup = this.#groups.get(group) ?? new LongKeyMap<PendingOffset>()
     this.#groups.set(group, ofGroup)
     const offset = ofGroup.get(name) ?? { key, producers: new Set() }
     ofGroup.set(name, offset)

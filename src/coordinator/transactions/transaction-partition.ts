@@ -12,6 +12,7 @@
  */
 
 import { type Clock, pause, withinTime } from '../../base/clock.ts'
+import { LongKeyMap } from '../../base/collections/long-key-map.ts'
 import { type Owner, OwnerQuota } from '../../base/owner-quota.ts'
 import type { AgeOf } from '../../base/retention-clock.ts'
 import { Semaphore } from '../../base/semaphore.ts'
@@ -77,7 +78,7 @@ export class TransactionPartition implements PartitionCoordinator {
   readonly #context: PartitionContext
   readonly #writer: RecordWriter
   readonly #world: TransactionWorld
-  readonly #entries = new Map<string, Entry>()
+  readonly #entries = new LongKeyMap<Entry>()
   /** The entries that are not in use. The first one was not used for the longest time. */
   readonly #idle = new Set<Entry>()
   /** Size of the open transactions, which are all in memory; see `sizeOf`. */

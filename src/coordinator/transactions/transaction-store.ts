@@ -8,6 +8,7 @@
  *     o  transactional id   → empty; marks an id with a transaction that has not ended
  */
 import { isPromise } from '../../base/built-ins.ts'
+import { LongKeySet } from '../../base/collections/long-key-map.ts'
 import { isEnd, type LoggedEntry } from '../../protocol/logged-entry.ts'
 import type { Operation } from '../../storage/engine.ts'
 import { type PartitionState, REST_START } from '../../storage/state/partition-state.ts'
@@ -27,7 +28,7 @@ export interface StoredTransaction {
 export class TransactionStore implements AppliedStore {
   readonly state: PartitionState
   /** The ids that have a key of kind `o`. */
-  readonly #open = new Set<string>()
+  readonly #open = new LongKeySet()
 
   private constructor(state: PartitionState) {
     this.state = state
@@ -42,7 +43,7 @@ export class TransactionStore implements AppliedStore {
   }
 
   /** The ids with a transaction that has not ended. */
-  get openIds(): ReadonlySet<string> {
+  get openIds(): Iterable<string> {
     return this.#open
   }
 

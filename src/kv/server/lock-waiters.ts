@@ -5,6 +5,8 @@
  * A list is as old as the revision in which it was read. That is enough for a participant who then watches
  * the changes since this revision.
  */
+
+import { LongKeyMap } from '../../base/collections/long-key-map.ts'
 import { prefixRange } from '../../storage/engine/prefix-range.ts'
 import { KvError } from '../errors.ts'
 import { type KeyValue, SortOrder, SortTarget } from '../messages.ts'
@@ -53,7 +55,7 @@ interface SharedList {
 
 export class LockWaiters {
   readonly #store: KvStore
-  readonly #lists = new Map<string, SharedList>()
+  readonly #lists = new LongKeyMap<SharedList>()
 
   constructor(store: KvStore) {
     this.#store = store

@@ -15,6 +15,7 @@
  * - A revision can have any size. One that is too large for the memory is streamed from the engine.
  */
 import { type Clock, waitAtMost } from '../../base/clock.ts'
+import { LongKeyMap } from '../../base/collections/long-key-map.ts'
 import { type Owner, OwnerQuota } from '../../base/owner-quota.ts'
 import { KvError } from '../errors.ts'
 import type { Limits } from '../limits.ts'
@@ -47,7 +48,7 @@ const PROGRESS_MS = 1_000
 export class Watches {
   readonly #routing: { readonly router: Router; readonly clock: Clock } | undefined
   /** The lanes by their spans, and the lane of each watcher. Both are empty until the store is split. */
-  readonly #lanes = new Map<string, WatchLane>()
+  readonly #lanes = new LongKeyMap<WatchLane>()
   readonly #laneOf = new Map<Watcher, readonly [name: string, WatchLane]>()
   #isSplit: boolean
   #compactedRevision = 0

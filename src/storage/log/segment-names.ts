@@ -55,6 +55,11 @@ export interface FolderName {
 }
 
 const TOPIC_LENGTH_MAX = 249
+
+/** Returns whether a name is short enough for a topic. No index of topics needs to keep a longer one. */
+export function fitsTopicName(name: string): boolean {
+  return name.length <= TOPIC_LENGTH_MAX
+}
 const NAME_LENGTH_MAX = 255
 const PARTITION_MAX = 0x7fff_ffff
 const SEGMENT_NAME =

@@ -5,6 +5,8 @@
  * Static members come first, by instance id, so a restart moves nothing. Without racks, each member gets a
  * range of numbers. With racks, it first gets numbers that have a replica in its rack, in all those topics.
  */
+
+import { LongKeyMap } from '../../../base/collections/long-key-map.ts'
 import { addItem, type Target } from '../heartbeat/assignment.ts'
 import type { Steps } from '../heartbeat/pace.ts'
 import type { TopicLayout } from '../topic-directory.ts'
@@ -42,7 +44,7 @@ function ownersOf(topics: readonly TopicLayout[], members: readonly Assignee[]):
   }))
   // Each list has the members that have room left, with the first one at its end.
   const open = quotas.filter(({ left }) => left > 0).reverse()
-  const byRack = Map.groupBy(open, ({ member }) => member.rackId)
+  const byRack = LongKeyMap.grouping(open, ({ member }) => member.rackId)
   const owners: Assignee[] = []
   for (const [number, racks] of topics[0]!.racks.entries()) {
     const [first] = racks

@@ -9,6 +9,8 @@
  * A standby task goes to a process without a copy of the task. Among those, the assignor prefers one that
  * differs from the other copies in most tags, then one that has the state, then the one with the least load.
  */
+
+import { LongKeyMap } from '../../../base/collections/long-key-map.ts'
 import { Heap } from '../../../base/heap.ts'
 import { addItem, type Target } from '../heartbeat/assignment.ts'
 import type { Steps } from '../heartbeat/pace.ts'
@@ -71,7 +73,7 @@ export function* assignTasks(
   subtopologies: readonly Subtopology[],
   standbyReplicas: number,
 ): Steps<ThreadTasks[]> {
-  const instances = new Map<string, Instance>()
+  const instances = new LongKeyMap<Instance>()
   const slots = threads.map((thread, order) => {
     const instance = instances.get(thread.processId) ?? { slots: [], tags: thread.tags, load: 0 }
     const slot: Slot = { thread, instance, order, active: new Map(), standby: new Map(), actives: 0, load: 0 }
@@ -155,7 +157,7 @@ function* assignActives(tasks: readonly Task[], slots: readonly Slot[]): Steps {
 /** Adds one standby task for each task. Those that can stay where they are come first. */
 function* assignStandbys(tasks: readonly Task[], instances: readonly Instance[], loadMax: number): Steps {
   // The work grows with the zones, which are the instances with equal tags, and not with all instances.
-  const zones = [...Map.groupBy(instances, ({ tags }) => JSON.stringify(tags)).values()]
+  const zones = [...LongKeyMap.grouping(instances, ({ tags }) => JSON.stringify(tags)).values()]
   const bestZonesOf = (task: Task) => {
     const spreads = zones.map(zone => (zone.some(one => !hasCopy(task, one)) ? spreadOf(task, zone[0]!) : -1))
     const spreadMax = Math.max(...spreads)

@@ -8,6 +8,8 @@
  * `shares` first divides each topic among the cohorts, which are the members with the same subscription. Then
  * members keep what their quota allows, and the rest is dealt out.
  */
+
+import { LongKeyMap } from '../../../base/collections/long-key-map.ts'
 import { addItem, type Target } from '../heartbeat/assignment.ts'
 import type { Steps } from '../heartbeat/pace.ts'
 import type { TopicLayout } from '../topic-directory.ts'
@@ -69,13 +71,13 @@ class MemberCohort implements Cohort<TopicLayout> {
   #quota = 0
   #extras = 0
   readonly #all: Rotation
-  readonly #byRack = new Map<string | null, Rotation>()
+  readonly #byRack = new LongKeyMap<Rotation, string | null>()
 
   constructor(topics: readonly TopicLayout[], slots: readonly Slot[]) {
     this.topics = topics
     this.#slots = slots
     this.#all = { slots: [...slots], next: 0 }
-    for (const [rack, own] of Map.groupBy(slots, ({ member }) => member.rackId))
+    for (const [rack, own] of LongKeyMap.grouping(slots, ({ member }) => member.rackId))
       this.#byRack.set(rack, { slots: own, next: 0 })
   }
 

@@ -7,6 +7,7 @@
  * - `#awaitingJoin` is the number of members with a waiting JoinGroup request.
  */
 import { assert } from '../../../base/assert.ts'
+import { LongKeyMap, LongKeySet } from '../../../base/collections/long-key-map.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { PENDING_MEMBERS_PER_MEMBER } from '../group-settings.ts'
 import type { MemberProtocol, SyncInput } from './group-input.ts'
@@ -20,16 +21,16 @@ const PENDING_ID_BYTES = 640
  * each protocol.
  */
 export class Membership {
-  readonly #members = new Map<string, GroupMember>()
-  readonly #staticIds = new Map<string, string>()
+  readonly #members = new LongKeyMap<GroupMember>()
+  readonly #staticIds = new LongKeyMap<string>()
   /**
    * Member ids that were assigned but not used yet, with the time at which they expire. The oldest comes
    * first.
    */
-  readonly pending = new Map<string, number>()
+  readonly pending = new LongKeyMap<number>()
   /** Members of this generation that have not sent SyncGroup yet. */
-  readonly pendingSync = new Set<string>()
-  readonly #supporters = new Map<string, number>()
+  readonly pendingSync = new LongKeySet()
+  readonly #supporters = new LongKeyMap<number>()
   #leader: string | null = null
   #awaitingJoin = 0
   #memberBytes = 0
@@ -214,7 +215,7 @@ export class Membership {
    * support. If there is a tie, the protocol that got its first vote earliest wins.
    */
   selectProtocol(): string {
-    const votes = new Map<string, number>()
+    const votes = new LongKeyMap<number>()
     for (const { protocols } of this.#members.values()) {
       const vote = protocols.find(({ name }) => this.#supporters.get(name) === this.#members.size)
       assert(vote, 'members were admitted only with a protocol that all support')

@@ -1,4 +1,6 @@
 /** Reads the topics from the metadata with which consumers join. */
+
+import { fitsTopicName } from '../../../storage/log/segment-names.ts'
 import type { JoinInput } from './group-input.ts'
 import { type GroupMember, metadataOf } from './group-member.ts'
 
@@ -35,7 +37,8 @@ function addTopics(bytes: Buffer, topics: Set<string>): boolean {
     if (position + 2 > bytes.length) return false
     const end = position + 2 + bytes.readInt16BE(position)
     if (end < position + 2 || end > bytes.length) return false
-    topics.add(bytes.toString('utf8', position + 2, end))
+    const name = bytes.toString('utf8', position + 2, end)
+    if (fitsTopicName(name)) topics.add(name)
     position = end
   }
   return true

@@ -2,6 +2,9 @@
  * The subscriptions of a consumer group's members. Equal subscriptions are kept once, because most
  * members of a group have the same one.
  */
+
+import { LongKeyMap } from '../../../base/collections/long-key-map.ts'
+import { fitsTopicName } from '../../../storage/log/segment-names.ts'
 import { footprintOf } from '../group-memory.ts'
 import type { Steps } from '../heartbeat/pace.ts'
 import type { TopicDirectory, TopicLayout } from '../topic-directory.ts'
@@ -16,7 +19,7 @@ export interface Subscription {
 }
 
 export class Subscriptions {
-  readonly #byKey = new Map<string, Subscription>()
+  readonly #byKey = new LongKeyMap<Subscription>()
   readonly #byMember = new WeakMap<ConsumerMetadata, Subscription>()
   /** For each topic and each expression, the number of subscriptions that name it. */
   readonly #names = new Map<string, number>()
@@ -37,7 +40,7 @@ export class Subscriptions {
   }
 
   add(metadata: ConsumerMetadata): Subscription {
-    const names = new Set(metadata.subscribedTopicNames.toSorted())
+    const names = new Set(metadata.subscribedTopicNames.filter(fitsTopicName).sort())
     const regex = metadata.subscribedTopicRegex || null
     const key = JSON.stringify([regex, ...names])
     const subscription = this.#byKey.get(key) ?? { key, names, regex, members: 0 }
@@ -88,7 +91,7 @@ export class Subscriptions {
     const layouts = new Map<string, TopicLayout | undefined>()
     const layoutOf = (name: string) =>
       (layouts.has(name) ? layouts : layouts.set(name, topics.findLayout(name))).get(name)
-    const byNames = new Map<string, TopicLayout[]>()
+    const byNames = new LongKeyMap<TopicLayout[]>()
     const result = new Map<Subscription, TopicLayout[]>()
     for (const subscription of new Set(subscriptions)) {
       const own = [...this.topicsOf(subscription)].sort().flatMap(name => layoutOf(name) ?? [])

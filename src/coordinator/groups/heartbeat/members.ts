@@ -2,6 +2,8 @@
  * The members of a group in which the coordinator assigns, by member id, by instance id and by the items that
  * they own. The checks of a request's ids and epoch are here, too.
  */
+
+import { LongKeyMap } from '../../../base/collections/long-key-map.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import { footprintOf, MEMBER_BYTES } from '../group-memory.ts'
 import type { Participant } from '../rebalances/event.ts'
@@ -53,7 +55,7 @@ export function participantOf({ id: memberId, metadata, current }: Member): Part
 
 export class Members<M extends MemberMetadata> {
   readonly #byId = new Map<string, Member<M>>()
-  readonly #byInstanceId = new Map<string, Member<M>>()
+  readonly #byInstanceId = new LongKeyMap<Member<M>>()
   /** An item can have several owners: each standby task is one item, however many copies it has. */
   readonly #owners = new Map<string, Map<number, readonly Member<M>[]>>()
   #bytes = 0

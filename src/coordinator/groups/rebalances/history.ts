@@ -9,6 +9,7 @@
  * - Only the first and the last event of a rebalance cost time for each member.
  */
 import type { Clock } from '../../../base/clock.ts'
+import { LongKeyMap } from '../../../base/collections/long-key-map.ts'
 import type { Group, GroupType } from '../group.ts'
 import { footprintOf } from '../group-memory.ts'
 import { countItems } from '../heartbeat/assignment.ts'
@@ -80,7 +81,7 @@ export class RebalanceHistory {
   readonly #clock: Pick<Clock, 'mono' | 'wall'>
   readonly #topics: TopicDirectory
   /** In the order in which their last rebalances began. */
-  readonly #groups = new Map<string, GroupHistory>()
+  readonly #groups = new LongKeyMap<GroupHistory>()
   #bytes = 0
   #since: number
 

@@ -9,6 +9,8 @@
  *
  * A share group has no committed offsets. It never expires, and never changes its type.
  */
+
+import { LongKeyMap } from '../../../base/collections/long-key-map.ts'
 import { ErrorCode, KafkaError } from '../../../protocol/errors.ts'
 import {
   encodeRecordValue,
@@ -18,6 +20,7 @@ import {
 import type { KeyedRecord } from '../../../protocol/logged-entry.ts'
 import type { ShareGroupHeartbeat } from '../../../protocol/messages/share-group-heartbeat.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
+import { fitsTopicName } from '../../../storage/log/segment-names.ts'
 import { readersOf } from '../assignors/assignor.ts'
 import { assignRoundRobin, membersPerPartition } from '../assignors/round-robin.ts'
 import { topicPartitionsOf } from '../consumer/consumer-records.ts'
@@ -57,7 +60,7 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
   readonly type = 'share'
   #topics = new ShareTopics()
   /** For each topic, the number of members that subscribe to it. */
-  readonly #readers = new Map<string, number>()
+  readonly #readers = new LongKeyMap<number>()
   readonly #watch: TopicWatch
   #topicsHash = 0
   /** The ids of the members that were silent at the last check. */
@@ -218,7 +221,12 @@ export class ShareGroup extends HeartbeatGroup<ShareMetadata> {
     this.#topicsHash = hash
     if (this.#topics.forgetDeleted(topics)) this.#writeTopics()
     const hasRoom = this.#initialize([...this.#readers.keys()])
-    this.#seen = new Map(this.#readers.keys().map(name => [name, topics.findTopic(name)?.topicId]))
+    this.#seen = new Map(
+      this.#readers
+        .keys()
+        .filter(fitsTopicName)
+        .map(name => [name, topics.findTopic(name)?.topicId]),
+    )
     this.#lookAt = hasRoom ? Number.POSITIVE_INFINITY : clock.mono() + MEMORY_RETRY_MS
     if (!hasRoom) this.note(`no room for more partitions, because ${this.world.memory.shortage}`)
   }

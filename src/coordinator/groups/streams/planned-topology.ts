@@ -3,6 +3,7 @@
  * Only `sent` is stored: a new coordinator derives the rest, or asks a member for it.
  */
 import { isDeepStrictEqual } from 'node:util'
+import { LongKeyMap } from '../../../base/collections/long-key-map.ts'
 import type { StreamsGroupTopologyDescriptionUpdate } from '../../../protocol/messages/streams-group-topology-description-update.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
 import type { NamedPartitions } from '../consumer/embedded-protocol.ts'
@@ -153,7 +154,7 @@ export class PlannedTopology {
    */
   endpointsOf(members: Iterable<Member<StreamsMetadata>>) {
     const reachable = [...members].filter(({ metadata }) => metadata.userEndpoint)
-    const byEndpoint = Map.groupBy(reachable, ({ metadata }) => JSON.stringify(metadata.userEndpoint))
+    const byEndpoint = LongKeyMap.grouping(reachable, ({ metadata }) => JSON.stringify(metadata.userEndpoint))
     return Array.from(byEndpoint.values(), threads => {
       const { activeTasks, standbyTasks } = taskListsOf(
         targetFrom(threads.flatMap(({ current }) => listsOf(current.assigned))),

@@ -12,6 +12,8 @@
  * meanwhile.
  * - `nextId` is above every id that a record has ever had, and above those of records that were lost.
  */
+
+import { LongKeyMap } from '../../../base/collections/long-key-map.ts'
 import { partitionPoint, SortedSet } from '../../../base/collections/sorted-set.ts'
 import { jumpFrom } from '../../../base/counter-jump.ts'
 import type { Config, Mode } from './config.ts'
@@ -66,8 +68,8 @@ export class RegistryState {
   readonly subjects = new SortedSet()
   /** The contexts that records have declared. */
   readonly contexts = new SortedSet()
-  readonly configs = new Map<string, Config>()
-  readonly modes = new Map<string, Mode>()
+  readonly configs = new LongKeyMap<Config>()
+  readonly modes = new LongKeyMap<Mode>()
   /** The highest id that each context has had. The entry for `ANY_CONTEXT` counts for all of them. */
   readonly highestIds: Map<string, number>
   /** The same, as far as a record of its own has it. */
@@ -75,16 +77,16 @@ export class RegistryState {
   /** Whether `highestIds` has some that no record of this log may have after a compaction. */
   hasUnsavedIds: boolean
   /** The offsets of the records of schemas that cannot be read, by their keys. Their ids are unknown. */
-  readonly broken = new Map<string, number>()
+  readonly broken = new LongKeyMap<number>()
   /** The versions that are soft-deleted. */
   readonly deleted = new Set<Version>()
-  readonly #versions = new Map<string, Version[]>()
+  readonly #versions = new LongKeyMap<Version[]>()
   readonly #byId = new Map<string, Map<number, StoredSchema>>()
   readonly #byGuid = new Map<string, StoredSchema[]>()
-  readonly #referrers = new Map<string, Set<StoredSchema>>()
-  readonly #liveVersions = new Map<string, number>()
+  readonly #referrers = new LongKeyMap<Set<StoredSchema>>()
+  readonly #liveVersions = new LongKeyMap<number>()
   /** Other spellings of a key than ours, for which the log has records. */
-  readonly #spellings = new Map<string, Set<string>>()
+  readonly #spellings = new LongKeyMap<Set<string>>()
 
   /** `highestIds` are those of an earlier topic, which clients may still have in their caches. */
   constructor(highestIds: ReadonlyMap<string, number> = new Map()) {
