@@ -63,7 +63,7 @@ const SETTLE_MS = 2_000
  */
 const IDLE_IDS_MAX = 1_000
 /** The bytes of all long ids in one partition. The engine's index keeps long keys in memory. */
-const LONG_IDS_BYTES_MAX = 2 << 20
+const LONG_IDS_BYTES_MAX = 256 << 10
 const CHARACTERS_PER_ID = 128
 /**
  * Ids whose registration this coordinator does not remember share one owner, so they cannot take all room.
