@@ -59,7 +59,7 @@ import { AppendTraces } from './insight/append-traces.ts'
 import { Insight } from './insight/insight.ts'
 import type { InternalTopic } from './internal-topics/internal-topic.ts'
 import { InternalTopics } from './internal-topics/internal-topics.ts'
-import { protectedSettingsOf } from './internal-topics/protection.ts'
+import { overriddenSettingsOf, protectedSettingsOf } from './internal-topics/protection.ts'
 import { StateMachines } from './internal-topics/state-machines.ts'
 import { clusterTopicsOf, type TopicTable, topicTableOf } from './internal-topics/topic-table.ts'
 import { KeyCounter } from './key-counter.ts'
@@ -452,6 +452,7 @@ function contextOf(
   stops.push(() => keys.close())
   const tokens = new TokenIssuer({ config, cluster, users, clock, random, logger })
   stops.push(() => tokens.close())
+  const isOverridden = overriddenSettingsOf(start.topicTable, config)
   const logLevels = new LogLevels(logger)
   for (const written of [settings.shared, settings.own]) ignored.warnOfBroker(written)
   const sessionsMax = config.value('max.incremental.fetch.session.cache.slots')
@@ -464,7 +465,7 @@ function contextOf(
   const context: BrokerContext = {
     config,
     settings,
-    alterations: new ConfigAlterations({ settings, cluster, logLevels, ignored, certificates }),
+    alterations: new ConfigAlterations({ settings, cluster, logLevels, ignored, certificates, isOverridden }),
     certificates,
     logLevels,
     apis: () => advertisedApis(handlers, context),

@@ -35,6 +35,24 @@ test('no stored setting of _schemas erases schemas or blocks new ones', () =>
     expect(await scene.register(1, 'other', '"long"')).toMatchObject({ id: 2 })
   }))
 
+test('a change that _schemas would ignore is refused, but a registry can create the topic with such a setting', () =>
+  play(async ({ cluster }) => {
+    const configs = [{ name: 'retention.ms', value: '1000' }]
+    const topics = [{ name: '_schemas', numPartitions: 1, replicationFactor: 1, assignments: [], configs }]
+    await cluster.ask(1, CreateTopics, { topics, timeoutMs: 5_000, validateOnly: false })
+    const set = (name: string, value: string) =>
+      alterConfigs(cluster.client, { type: 'topic', name: '_schemas' }, [{ operation: 'set', name, value }])
+    for (const [name, value] of HARMFUL)
+      expect(await set(name, value)).toMatchObject({
+        error: 'INVALID_CONFIG',
+        message: expect.stringContaining(name),
+      })
+    expect([await set('segment.ms', '60000'), await set('retention.ms', '-1')]).toEqual([
+      undefined,
+      undefined,
+    ])
+  }))
+
 test('a client can create _schemas, but only in the shape that a registry needs, and cannot change that', () =>
   play(async scene => {
     const { cluster } = scene

@@ -16,13 +16,12 @@ import { configsOf, findInternal, type TopicTable } from './topic-table.ts'
 /** Returns the function that computes the settings of any topic's partitions. */
 export function protectedSettingsOf(table: TopicTable, partitions: PartitionSettings, config: Config) {
   return (name: string, overrides: TopicOverrides): TopicSettings => {
-    const topic = findInternal(table, name)
-    if (!topic && name !== SCHEMAS_TOPIC) return partitions.of(name, overrides)
-    const required: Record<string, string | number> = topic ? configsOf(topic, config) : SCHEMAS_TOPIC_CONFIGS
+    const protection = protectionOf(name, table, config)
+    if (!protection) return partitions.of(name, overrides)
+    const { topic, policy, batchBytesMin } = protection
     const allowed = new Map([...overrides].filter(([setting]) => !isUnsafe(setting)))
-    if ('cleanup.policy' in required) allowed.set('cleanup.policy', String(required['cleanup.policy']))
+    if (policy) allowed.set('cleanup.policy', policy)
     const { log, rules } = partitions.of(name, allowed)
-    const batchBytesMin = Number(required['max.message.bytes'] ?? config.value('message.max.bytes'))
     return {
       log: {
         ...log,
@@ -42,6 +41,37 @@ export function protectedSettingsOf(table: TopicTable, partitions: PartitionSett
       hasReadLeases: topic?.hasReadLeases ?? false,
     }
   }
+}
+
+/** Returns the function that tells whether `protectedSettingsOf` would override a setting of a topic. */
+export function overriddenSettingsOf(table: TopicTable, config: Config) {
+  return (name: string, setting: string, value: string): boolean => {
+    const protection = protectionOf(name, table, config)
+    if (!protection) return false
+    switch (setting) {
+      case 'cleanup.policy':
+        return value !== (protection.policy ?? value)
+      case 'retention.ms':
+      case 'retention.bytes':
+        return Number(value) >= 0
+      case 'max.message.bytes':
+        return Number(value) < protection.batchBytesMin
+      case 'message.timestamp.before.max.ms':
+      case 'message.timestamp.after.max.ms':
+        return Number(value) < Number.MAX_SAFE_INTEGER
+      default:
+        return isUnsafe(setting)
+    }
+  }
+}
+
+/** Returns undefined for an ordinary topic. */
+function protectionOf(name: string, table: TopicTable, config: Config) {
+  const topic = findInternal(table, name)
+  if (!topic && name !== SCHEMAS_TOPIC) return undefined
+  const required: Record<string, string | number> = topic ? configsOf(topic, config) : SCHEMAS_TOPIC_CONFIGS
+  const batchBytesMin = Number(required['max.message.bytes'] ?? config.value('message.max.bytes'))
+  return { topic, policy: required['cleanup.policy']?.toString(), batchBytesMin }
 }
 
 /** Returns whether a topic's own setting could refuse valid records, or acknowledge them before a sync. */
