@@ -14,7 +14,7 @@ export async function grantLease(
   store: KvStore,
   random: Random,
   wanted: { readonly ttl: number; readonly id?: bigint },
-  owner: Owner,
+  owner?: Owner,
 ): Promise<{ readonly id: bigint; readonly ttl: number }> {
   if (wanted.ttl > TTL_MAX) throw new KvError('LEASE_TTL_TOO_LARGE')
   const id = wanted.id || newLeaseId(random)

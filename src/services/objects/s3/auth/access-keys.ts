@@ -9,7 +9,7 @@ import { canonicalIp, isLoopbackIp } from '../../../../base/ip-address.ts'
 import type { ServiceHost } from '../../../service.ts'
 import { s3Error } from '../../state/errors.ts'
 
-interface Host extends Pick<ServiceHost, 'accessKeys'> {
+interface Host extends Pick<ServiceHost, 'accessKeys' | 'isProtected'> {
   readonly settings: { value(name: `loggerhead.s3.${'access.key.id' | 'secret.access.key'}`): unknown }
 }
 
