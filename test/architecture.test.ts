@@ -373,6 +373,15 @@ describe('the world outside is handed in:', () => {
       in: [REAL_TIME],
     },
     {
+      // What serves requests uses `onAbort`, so that an exception does not end the process.
+      what: 'unguarded listeners',
+      pattern: /\b(?:addEventListener|onabort)\b/g,
+      in: [
+        /^src\/base\/(?:connection-fault\.ts$|node\/|memory\/)/,
+        /^src\/(?:cli|embedded|blob-log|kv\/region)\//,
+      ],
+    },
+    {
       what: 'time',
       // `new Date(x)` is allowed, because it does not read the clock.
       pattern: /\bDate\.now\b|\bnew Date\(\)|\bDate\(\)|\b(?:performance|hrtime)\b/g,

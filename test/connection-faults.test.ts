@@ -11,23 +11,67 @@ import { Http2Connection } from '../src/base/grpc/http2-connection.ts'
 import { FrameType, frameOf, settingsFrame } from '../src/base/grpc/http2-frames.ts'
 import { Http2Output } from '../src/base/grpc/http2-output.ts'
 import { Http2Stream } from '../src/base/grpc/http2-stream.ts'
+import { silentLogger } from '../src/base/logger.ts'
+import { MemoryDisk } from '../src/base/memory/memory-disk.ts'
 import { Http1Body } from '../src/base/node/http/http1-body.ts'
 import { TinyPieces } from '../src/base/node/http/tiny-pieces.ts'
+import { nodeWorld } from '../src/base/node/node-world.ts'
+import { AcmeCertificate } from '../src/broker/certificates/acme-certificate.ts'
 import { ClientConnection } from '../src/broker/connections/client-connection.ts'
 import { Dispatcher } from '../src/broker/requests/dispatch.ts'
+import { loadConfig } from '../src/broker/settings/load.ts'
+import { freePorts } from '../src/cli/local-cluster/free-ports.ts'
+import { Reassembly } from '../src/cluster/links/fragments.ts'
+import { Handshake } from '../src/cluster/links/peer-handshake.ts'
 import { createBroker } from '../src/index.ts'
+import { Watches } from '../src/kv/server/watches.ts'
 import { encodeRequest } from '../src/protocol/header.ts'
 import { ApiVersions } from '../src/protocol/messages/api-versions.ts'
+import { type ServedBroker, startServedBroker } from '../src/server/served-broker.ts'
 import { TcpConnection } from '../src/server/tcp-connection.ts'
+import { allSettings } from '../src/services/catalogue.ts'
 import { PREFACE } from './support/frame-client.ts'
 import { RawClient } from './support/raw-client.ts'
 
 let broker: Awaited<ReturnType<typeof createBroker>>
+/** The only voter of a cluster, which waits for a certificate by ACME. */
+let voter: ServedBroker
 beforeAll(async () => {
+  voter = await startVoter()
   broker = await createBroker({ host: '127.0.0.1', kv: true, volumes: true, files: true })
 })
-afterAll(() => broker.close())
+afterAll(() => Promise.all([broker.close(), voter.close()]))
 afterEach(() => void vi.restoreAllMocks())
+
+async function startVoter(): Promise<ServedBroker> {
+  const world = nodeWorld()
+  const [port, challengePort] = await freePorts(world.network, 2)
+  const overrides = {
+    listeners: `SSL://127.0.0.1:0,CONTROLLER://127.0.0.1:${port}`,
+    'listener.security.protocol.map': 'SSL:SSL,CONTROLLER:PLAINTEXT',
+    'controller.listener.names': 'CONTROLLER',
+    'controller.quorum.voters': `1@127.0.0.1:${port}`,
+    'log.dirs': '/data',
+    'node.id': 1,
+    'loggerhead.cluster.secret': 'another long random text of more than 32 characters',
+    'loggerhead.http.port': -1,
+    'loggerhead.kv.listeners': '',
+    'loggerhead.schemas.listeners': '',
+    'loggerhead.certificates.source': 'acme',
+    'loggerhead.certificates.passphrase': 'a long random text',
+    'loggerhead.acme.terms.accepted': true,
+    'loggerhead.acme.directory': 'https://127.0.0.1:1/directory',
+    'loggerhead.acme.names': 'kafka.example.test',
+    'loggerhead.acme.http.port': challengePort,
+  }
+  const config = loadConfig({ table: allSettings(), overrides })
+  return startServedBroker({
+    ...world,
+    config,
+    disk: new MemoryDisk({ folders: ['/data'] }),
+    logger: silentLogger,
+  })
+}
 
 const portOf = (url: string) => Number(new URL(url).port)
 const END_OF_STREAM_AND_HEADERS = 5
@@ -51,6 +95,11 @@ const CLIENTS = {
   ],
   NBD: () => [portOf(broker.volumesUrl), Buffer.alloc(64, 0xff)],
   NFS: () => [portOf(broker.filesUrl), Buffer.alloc(64, 0xff)],
+  peer: () => [voter.broker.context.config.quorum!.listener.port, Buffer.from('00000004ffffffff', 'hex')],
+  ACME: () => [
+    voter.broker.context.config.value('loggerhead.acme.http.port'),
+    'GET / HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n',
+  ],
 } satisfies Record<string, () => [number, string | Buffer]>
 
 test.each<[keyof typeof CLIENTS, string, () => MockInstance]>([
@@ -66,6 +115,10 @@ test.each<[keyof typeof CLIENTS, string, () => MockInstance]>([
   ['NBD', 'the handler reads', () => vi.spyOn(TcpConnection.prototype, 'read')],
   ['NBD', 'the handler ends', () => vi.spyOn(TcpConnection.prototype, 'end')],
   ['NFS', 'the handler ends', () => vi.spyOn(TcpConnection.prototype, 'end')],
+  ['peer', 'a greeting arrives', () => vi.spyOn(Handshake.prototype, 'take')],
+  ['peer', 'a connection ends', () => vi.spyOn(Reassembly.prototype, 'clear')],
+  ['ACME', 'a challenge is answered', () => vi.spyOn(AcmeCertificate.prototype, 'answerHttp')],
+  ['ACME', 'a request ends', () => vi.spyOn(Http1Body.prototype, 'release')],
 ])('%s: an assertion that fails when %s closes only that connection', async (protocol, _, spy) => {
   const bystander = await RawClient.connect(broker.port, '127.0.0.1')
   const injected = spy().mockImplementationOnce(() => {
@@ -74,7 +127,19 @@ test.each<[keyof typeof CLIENTS, string, () => MockInstance]>([
   const [port, request] = CLIENTS[protocol]()
   const socket = connect(port, '127.0.0.1').on('error', () => {})
   await new Promise(closed => socket.on('close', closed).resume().write(request))
-  expect(injected).toHaveBeenCalled()
+  await vi.waitFor(() => expect(injected).toHaveBeenCalled(), 20_000)
   expect(await bystander.request(ApiVersions, 0, {})).toMatchObject({ errorCode: 0 })
   bystander.close()
+})
+
+test('an assertion that fails when a waiting client leaves is only reported', async () => {
+  const opened = vi.spyOn(Watches.prototype, 'open')
+  const warned = vi.spyOn(process, 'emitWarning').mockReturnValue()
+  const socket = connect(portOf(broker.kvUrl), '127.0.0.1')
+  socket.write('GET /kv/v1/keys/a?wait HTTP/1.1\r\nhost: localhost\r\n\r\n')
+  await vi.waitFor(() => expect(opened).toHaveBeenCalled(), 20_000)
+  vi.spyOn(opened.mock.results[0]!.value, 'close').mockThrowOnce(new AssertionError('injected'))
+  socket.destroy()
+  await vi.waitFor(() => expect(warned.mock.calls.join()).toContain('injected'), 20_000)
+  expect((await fetch(`${broker.kvUrl}/kv/v1/keys/a`)).status).toBe(404)
 })

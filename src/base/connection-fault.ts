@@ -25,16 +25,21 @@ export class ConnectionFault extends Error {
   }
 }
 
+/** Logs an exception, and what the broker does about it. Throws it again if it must stop the broker. */
+export function logDefect(logger: Pick<Logger, 'limited'>, error: unknown, action: string): void {
+  if (error instanceof InvariantError) throw error
+  const fields = { event: 'unknown-error', stack: stackOf(error) }
+  logger.limited(action, fields, `${action} because of a defect in the broker`, 'error')
+}
+
+function stackOf(error: unknown): string {
+  return (isError(error) && error.stack) || String(error)
+}
+
 /** Logs what a listener reports: a `ConnectionFault`, or why it could not accept a connection. */
 export function logListenerError(logger: Logger, error: Error): void {
   if (error instanceof ConnectionFault) {
-    const stack = isError(error.cause) ? error.cause.stack : String(error.cause)
-    logger.limited(
-      'connection fault',
-      { event: 'unknown-error', stack },
-      'closing a connection because of a defect in the broker',
-      'error',
-    )
+    logDefect(logger, error.cause, 'closing a connection')
   } else {
     logger.limited(
       'accept',
@@ -124,4 +129,24 @@ export class ConnectionClock implements Clock {
   after(delayMs: number, run: () => void, tag: string): Timer {
     return this.#clock.after(delayMs, () => runGuarded(run, this.#onFault), tag)
   }
+}
+
+/**
+ * Runs `listener` when the signal is aborted, and returns a function that stops listening. Node would turn
+ * the exception of a plain listener into an uncaught one, whatever guards the call of `abort`. The work has
+ * ended anyway, so it is only reported, as a warning of the process: most listeners have no logger.
+ */
+export function onAbort(signal: AbortSignal, listener: () => unknown): () => void {
+  const guarded = async () => {
+    try {
+      await listener()
+    } catch (error) {
+      process.emitWarning(ConnectionFault.from(error).message, {
+        type: 'ConnectionFault',
+        detail: stackOf(error),
+      })
+    }
+  }
+  signal.addEventListener('abort', guarded)
+  return () => signal.removeEventListener('abort', guarded)
 }

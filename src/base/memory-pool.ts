@@ -9,6 +9,7 @@
  * - A buffer that several accounts hold counts once for the pool.
  */
 import type { Clock } from './clock.ts'
+import { onAbort } from './connection-fault.ts'
 
 /** Number of bytes below which an account may use the reserve. */
 const LITTLE_BYTES = 128 << 10
@@ -102,7 +103,7 @@ export class MemoryAccount {
     }
     return new Promise(resolve => {
       const end = (isGranted: boolean) => {
-        signal.removeEventListener('abort', withdraw)
+        stopListening()
         this.#claims.delete(grant)
         if (this.#claims.size === 0) this.pool.waiting.delete(this)
         if (isGranted) this.add(bytes)
@@ -110,7 +111,7 @@ export class MemoryAccount {
       }
       const grant = () => end(true)
       const withdraw = () => end(false)
-      signal.addEventListener('abort', withdraw)
+      const stopListening = onAbort(signal, withdraw)
       this.#claims.add(grant)
       this.pool.waiting.add(this)
       this.pool.wakeSoon()

@@ -1,5 +1,7 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { ManualClock } from '../../test/support/manual-clock.ts'
+import { InvariantError } from '../base/assert.ts'
+import { silentLogger } from '../base/logger.ts'
 import { SeededRandom } from '../base/random.ts'
 import { Deadlines } from './deadlines.ts'
 
@@ -21,7 +23,7 @@ class Sleeper {
 
 test('wakes each sleeper at its time, with one timer for all', async () => {
   const clock = new ManualClock()
-  const deadlines = new Deadlines(clock)
+  const deadlines = new Deadlines(clock, silentLogger)
   const random = new SeededRandom(7)
   const sleepers = Array.from({ length: 500 }, () => new Sleeper(clock, random.below(10_000)))
   const wanted = sleepers.map(({ wakeAt }) => [wakeAt])
@@ -34,7 +36,7 @@ test('wakes each sleeper at its time, with one timer for all', async () => {
 
 test('a deadline may move later without a call of watch, and earlier with one', async () => {
   const clock = new ManualClock()
-  const deadlines = new Deadlines(clock)
+  const deadlines = new Deadlines(clock, silentLogger)
   const sleeper = new Sleeper(clock, 100)
   deadlines.watch(sleeper)
   for (const wakeAt of [200, 300]) {
@@ -50,7 +52,7 @@ test('a deadline may move later without a call of watch, and earlier with one', 
 
 test('a thousand heartbeats leave one entry in the heap', async () => {
   const clock = new ManualClock()
-  const deadlines = new Deadlines(clock)
+  const deadlines = new Deadlines(clock, silentLogger)
   const sleeper = new Sleeper(clock, 100)
   for (let i = 0; i < 1_000; i++) {
     sleeper.wakeAt = clock.mono() + 100
@@ -62,7 +64,7 @@ test('a thousand heartbeats leave one entry in the heap', async () => {
 
 test('does not wake a sleeper after forget', async () => {
   const clock = new ManualClock()
-  const deadlines = new Deadlines(clock)
+  const deadlines = new Deadlines(clock, silentLogger)
   const sleeper = new Sleeper(clock, 100)
   deadlines.watch(sleeper)
   sleeper.wakeAt = Number.POSITIVE_INFINITY
@@ -74,7 +76,7 @@ test('does not wake a sleeper after forget', async () => {
 
 test('after a pause of the process, heartbeats that have arrived are handled before members expire', async () => {
   const clock = new ManualClock()
-  const deadlines = new Deadlines(clock)
+  const deadlines = new Deadlines(clock, silentLogger)
   const alive = new Sleeper(clock, 1_000)
   const gone = new Sleeper(clock, 1_000)
   deadlines.watch(alive)
@@ -90,8 +92,21 @@ test('after a pause of the process, heartbeats that have arrived are handled bef
 
 test('close cancels the timer', () => {
   const clock = new ManualClock()
-  const deadlines = new Deadlines(clock)
+  const deadlines = new Deadlines(clock, silentLogger)
   deadlines.watch(new Sleeper(clock, 100))
   deadlines.close()
   expect(clock.timers).toBe(0)
+})
+
+test('a sleeper that throws is logged and woken again later, and only a broken invariant escapes', async () => {
+  const [clock, limited] = [new ManualClock(), vi.fn()]
+  const deadlines = new Deadlines(clock, { ...silentLogger, limited })
+  const sleepers = [100, 100, 5_000].map(at => new Sleeper(clock, at))
+  vi.spyOn(sleepers[0]!, 'wake').mockThrowOnce(new TypeError('injected'))
+  vi.spyOn(sleepers[2]!, 'wake').mockThrowOnce(new InvariantError('injected'))
+  for (const sleeper of sleepers) deadlines.watch(sleeper)
+  await clock.advance(2_000)
+  expect(sleepers.map(({ woken }) => woken)).toEqual([[1_100], [100], []])
+  expect(limited).toHaveBeenCalledOnce()
+  await expect(clock.advance(3_000)).rejects.toThrow(InvariantError)
 })

@@ -6,7 +6,9 @@
  * the end of a session, therefore costs nothing.
  */
 import type { Clock, Timer } from '../base/clock.ts'
+import { logDefect } from '../base/connection-fault.ts'
 import { Heap } from '../base/heap.ts'
+import type { Logger } from '../base/logger.ts'
 
 /**
  * An object with a deadline. `wakeAt` may increase at any time. If `wakeAt` decreases, `Deadlines.watch` must
@@ -28,6 +30,7 @@ const byTime = (a: Entry, b: Entry) => a.at - b.at
 /** A set of watched deadlines. */
 export class Deadlines {
   readonly #clock: Clock
+  readonly #logger: Pick<Logger, 'limited'>
   #heap = new Heap(byTime)
   /**
    * For each watched object, the time of its valid heap entry. The heap may also have outdated entries of the
@@ -38,7 +41,8 @@ export class Deadlines {
   #timerAt = Number.POSITIVE_INFINITY
   #isGranted = false
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, logger: Pick<Logger, 'limited'>) {
+    this.#logger = logger
     this.#clock = clock
   }
 
@@ -104,18 +108,33 @@ export class Deadlines {
       this.#placedAt.delete(sleeper)
       due.push(sleeper)
     }
-    for (const sleeper of due) if (sleeper.wakeAt <= now) sleeper.wake()
-    for (const sleeper of due) this.watch(sleeper)
+    const failed = new Set(due.filter(sleeper => sleeper.wakeAt <= now && !this.#wake(sleeper)))
+    for (const sleeper of due) {
+      if (failed.has(sleeper)) this.#place(sleeper, now + RETRY_MS)
+      else this.watch(sleeper)
+    }
     this.#arm()
   }
 
-  #place(sleeper: Sleeper): void {
-    const at = sleeper.wakeAt
+  /** Returns false after an exception. A defect that one group has met must not stop the others. */
+  #wake(sleeper: Sleeper): boolean {
+    try {
+      sleeper.wake()
+      return true
+    } catch (error) {
+      logDefect(this.#logger, error, 'postponing a deadline')
+      return false
+    }
+  }
+
+  #place(sleeper: Sleeper, at = sleeper.wakeAt): void {
     this.#placedAt.set(sleeper, at)
     this.#heap.push({ at, sleeper })
   }
 }
 
+/** Time until an object is woken again after it has thrown. */
+const RETRY_MS = 1_000
 /** The heap is not swept for fewer outdated entries than this. */
 const OUTDATED_MAX = 100
 /** Maximum delay of a timer in Node.js. */

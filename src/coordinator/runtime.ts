@@ -70,7 +70,7 @@ export class CoordinatorRuntime<C extends PartitionCoordinator> {
     },
   ) {
     this.clock = options.clock
-    this.deadlines = new Deadlines(options.clock)
+    this.deadlines = new Deadlines(options.clock, options.logger)
     this.#logger = options.logger
     this.#open = options.open
     this.#standby = new Standby(options)

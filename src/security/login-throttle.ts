@@ -13,6 +13,7 @@
  * and networks share a fixed number of counts. Which ones share a count depends on a secret.
  */
 import { setNewest } from '../base/collections/bounded-map.ts'
+import { onAbort } from '../base/connection-fault.ts'
 import { canonicalIp, networkOf } from '../base/ip-address.ts'
 import type { Random } from '../base/random.ts'
 import { hmac } from './hashes.ts'
@@ -107,10 +108,10 @@ export class LoginThrottle {
           full.queue.add(enter)
           return
         }
-        signal.removeEventListener('abort', leave)
+        stopListening()
         resolve(occupy(limits))
       }
-      signal.addEventListener('abort', leave)
+      const stopListening = onAbort(signal, leave)
       enter()
     })
   }

@@ -3,6 +3,7 @@
  * opened, and tells the service for how long this broker leads.
  */
 import type { Clock, Timer } from '../../base/clock.ts'
+import { onAbort } from '../../base/connection-fault.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { BlobLog, BlobMachine, Leadership } from '../../blob-log/blob-log.ts'
 import type { AnyReader, BlobReplica } from '../../blob-log/blob-replica.ts'
@@ -60,8 +61,7 @@ export class HostedReplica implements StateMachine {
     this.follow()
     this.#leadership = new AbortController()
     const { signal } = this.#leadership
-    const watch = (notify: (key: Buffer) => void) =>
-      signal.addEventListener('abort', this.replica.onPut.subscribe(notify))
+    const watch = (notify: (key: Buffer) => void) => onAbort(signal, this.replica.onPut.subscribe(notify))
     owner.leadBlobLog?.({ log: this.client, logger, signal, watch })
   }
 

@@ -14,6 +14,7 @@
  */
 import { isPromise } from '../../base/built-ins.ts'
 import type { Timer } from '../../base/clock.ts'
+import { onAbort } from '../../base/connection-fault.ts'
 import { suggestion } from '../../base/did-you-mean.ts'
 import { ErrorCode, type ErrorName } from '../../protocol/errors.ts'
 import { Fetch } from '../../protocol/messages/fetch.ts'
@@ -176,10 +177,7 @@ class FaultInjector implements Faults, Interceptor {
       when: fault.when,
       effect: fault.effect,
       wait: async signal => {
-        const onClose = (end: () => void) => {
-          signal.addEventListener('abort', end)
-          return () => signal.removeEventListener('abort', end)
-        }
+        const onClose = (end: () => void) => onAbort(signal, end)
         if (!signal.aborted) await this.#applyDelays([fault], { onClose })
       },
     }))

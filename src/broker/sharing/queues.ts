@@ -50,7 +50,7 @@ export class Queues {
   constructor(options: QueuesOptions) {
     const { cluster, clock, logger, states, deadLetters } = options
     this.#options = options
-    const deadlines = new Deadlines(clock)
+    const deadlines = new Deadlines(clock, logger)
     this.#world = {
       clock,
       logger,

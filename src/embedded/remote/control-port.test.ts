@@ -1,7 +1,8 @@
-import { afterEach, describe, expect, test } from 'vitest'
+import { afterEach, describe, expect, test, vi } from 'vitest'
 import { startLiveBroker } from '../../../test/support/live-broker.ts'
 import type { Listener, Network } from '../../base/network.ts'
 import { nodeWorld } from '../../base/node/node-world.ts'
+import { CallServer } from './call-server.ts'
 import { parseControlAddress } from './control-address.ts'
 import { connectToControlPort, openControlPort } from './control-port.ts'
 
@@ -50,6 +51,17 @@ describe('the control port', () => {
     expect(responses).toMatchObject([{ error: { message: expect.stringContaining('token') } }])
     expect(broker.topic('orders')).toBeDefined()
   })
+
+  test.each(['receive', 'close'] as const)(
+    'survives an exception in %s, and serves the next client',
+    async method => {
+      const { address, talk } = await startWithPort()
+      using injected = vi.spyOn(CallServer.prototype, method).mockThrowOnce(new TypeError('injected'))
+      await talk(address.token, 'no request')
+      await expect.poll(() => injected.mock.calls.length).toBe(1)
+      expect(await talk('wrong')).toHaveLength(1)
+    },
+  )
 
   test('keeps no long line for a client without the token', async () => {
     const { address } = await startWithPort()

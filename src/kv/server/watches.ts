@@ -16,6 +16,7 @@
  */
 import { type Clock, waitAtMost } from '../../base/clock.ts'
 import { LongKeyMap } from '../../base/collections/long-key-map.ts'
+import { onAbort } from '../../base/connection-fault.ts'
 import { type Owner, OwnerQuota } from '../../base/owner-quota.ts'
 import { KvError } from '../errors.ts'
 import type { Limits } from '../limits.ts'
@@ -174,11 +175,11 @@ export class Watches {
     let ready = Promise.withResolvers<void>()
     const watcher = this.open(options, () => ready.resolve())
     const end = () => {
-      signal.removeEventListener('abort', end)
+      stopListening()
       watcher.close()
       ready.resolve()
     }
-    signal.addEventListener('abort', end)
+    const stopListening = onAbort(signal, end)
     if (signal.aborted) end()
     async function* follow(): AsyncIterable<Changes> {
       try {

@@ -5,6 +5,7 @@
  * `live` runs the routes that a tab watches through the same checks. No other code calls a route.
  */
 import { nextTurn } from '../../base/clock.ts'
+import { onAbort } from '../../base/connection-fault.ts'
 import type { HttpRequest, HttpResponse, WritePart } from '../../base/http/http.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
@@ -141,13 +142,13 @@ export class Api {
     let hasEnded = false
     const end = async () => {
       hasEnded = true
-      caller.signal.removeEventListener('abort', end)
+      stopListening()
       await client?.then(
         one => one.close(),
         () => {},
       )
     }
-    caller.signal.addEventListener('abort', end)
+    const stopListening = onAbort(caller.signal, end)
     const call: Call = {
       ...caller,
       host,

@@ -12,6 +12,7 @@
  */
 import * as v from 'valibot'
 import type { Clock } from '../../base/clock.ts'
+import { onAbort } from '../../base/connection-fault.ts'
 import { type Failure, failureOf, refusal } from '../api/failure.ts'
 import { type Call, route } from './route.ts'
 
@@ -130,10 +131,10 @@ export function sleep(clock: Clock, delayMs: number, signal: AbortSignal): Promi
   return new Promise(resolve => {
     const end = () => {
       timer.cancel()
-      signal.removeEventListener('abort', end)
+      stopListening()
       resolve()
     }
     const timer = clock.after(delayMs, end, 'console')
-    signal.addEventListener('abort', end)
+    const stopListening = onAbort(signal, end)
   })
 }

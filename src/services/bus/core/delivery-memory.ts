@@ -11,6 +11,7 @@
  * - Records that wait for an idle client or a failing sink give way to readers that wait for memory.
  */
 import type { Timer } from '../../../base/clock.ts'
+import { onAbort } from '../../../base/connection-fault.ts'
 import { OwnerQuota } from '../../../base/owner-quota.ts'
 import type { Bus, Host } from './context.ts'
 
@@ -100,12 +101,12 @@ export class DeliveryMemory {
     return new Promise(resolve => {
       const end = () => {
         this.#waiting.delete(attempt)
-        signal.removeEventListener('abort', end)
+        stopListening()
         resolve(holder.bytes > 0)
       }
       const attempt = () => this.#tryResize(holder, bytes) && end()
       this.#waiting.add(attempt)
-      signal.addEventListener('abort', end)
+      const stopListening = onAbort(signal, end)
     })
   }
 

@@ -15,6 +15,7 @@
  */
 
 import { type Timer, waitAtMost } from '../../../base/clock.ts'
+import { onAbort } from '../../../base/connection-fault.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { decodedBytesOf } from '../../../client/share/acquired-records.ts'
 import type { Delivery, Outcome } from '../../../client/share/held-records.ts'
@@ -155,9 +156,9 @@ export class QueueMember {
     this.#receivers.add(receiver)
     this.#consumer.request(max)
     for (const lock of [...this.#spares.keys()].slice(0, max)) this.#offer(lock)
-    signal.addEventListener('abort', wake)
+    const stopListening = onAbort(signal, wake)
     const error = await waitAtMost(clock, waitMs, receiver.woken.promise, 'queue-wait')
-    signal.removeEventListener('abort', wake)
+    stopListening()
 
     receiver.isOpen = false
     await waitAtMost(clock, DRAIN_MS, this.#consumer.withdraw(max - receiver.locks.length), 'queue-drain')

@@ -11,6 +11,7 @@
  */
 
 import { pause, type Timer } from '../../../base/clock.ts'
+import { onAbort } from '../../../base/connection-fault.ts'
 import type { WritePart } from '../../../base/http/http.ts'
 import { topicErrorOf } from '../../../client/error-response.ts'
 import { Place, requireOffsets } from '../../../client/offsets.ts'
@@ -110,7 +111,7 @@ export class Stream {
   /** Sends events until the client has gone, or an error occurs. `locate` must come first. */
   async run(write: WritePart): Promise<void> {
     const { host, principal, request } = this.#call
-    request.signal.addEventListener('abort', () => this.wake())
+    onAbort(request.signal, () => this.wake())
     this.#scheduleHeartbeat()
     try {
       while (!request.signal.aborted) {
@@ -196,9 +197,9 @@ export class Stream {
       const client = await host.client(principal)
       const reader = new RunReader(client, memory, this.#options.topic, this.#position, until)
       const stop = () => reader.stop()
-      request.signal.addEventListener('abort', stop)
+      const stopListening = onAbort(request.signal, stop)
       await write(this.#framesFrom(reader, memory)).finally(() => client.close())
-      request.signal.removeEventListener('abort', stop)
+      stopListening()
       // A reader that ends early has found nothing but deleted records.
       isOnTrack = !reader.hasLostTrack && (reader.isStopped || !isBehind(this.#position, until))
     })

@@ -5,6 +5,7 @@
  * Invariant: the memory is bounded. The time grows with the keys of the prefix and the records of the topic.
  */
 import type { TurnBudget } from '../../../base/clock.ts'
+import { onAbort } from '../../../base/connection-fault.ts'
 import { isIn, nameOf, restOf, type Span } from '../../../kv/mvcc/keys.ts'
 import type { Version } from '../../../kv/mvcc/view.ts'
 import type { KvStore } from '../../../kv/server/kv-store.ts'
@@ -62,7 +63,7 @@ async function deleteVanished(task: Copy): Promise<void> {
   let bytes = 0
   const reader = await task.target.read()
   const stop = () => reader.stop()
-  task.signal.addEventListener('abort', stop)
+  const stopListening = onAbort(task.signal, stop)
   try {
     for await (const { partition, records } of reader.batches()) {
       for (const { key, value } of records) {
@@ -79,7 +80,7 @@ async function deleteVanished(task: Copy): Promise<void> {
       bytes = 0
     }
   } finally {
-    task.signal.removeEventListener('abort', stop)
+    stopListening()
   }
   task.check()
   await deleteUnlessStored(task, live)

@@ -11,6 +11,7 @@
  * - The creator's rights are checked after each read of the store. Even aborted records can be read.
  */
 import { waitAtMost } from '../../../base/clock.ts'
+import { onAbort } from '../../../base/connection-fault.ts'
 import { isKvError } from '../../../kv/errors.ts'
 import { EventType } from '../../../kv/messages.ts'
 import type { KvEvent } from '../../../kv/mvcc/write-set.ts'
@@ -100,7 +101,7 @@ export class Mirror {
     const client = await host.client(this.definition.creator)
     // A broker that stops does not wait for retries. The next owner aborts the transaction.
     const close = () => void client.close()
-    signal.addEventListener('abort', close)
+    const stopListening = onAbort(signal, close)
     let target: Target | undefined
     try {
       check()
@@ -120,7 +121,7 @@ export class Mirror {
       }
     } finally {
       await target?.abort().catch(() => {}) // the next `open` aborts it
-      signal.removeEventListener('abort', close)
+      stopListening()
       await client.close()
     }
   }

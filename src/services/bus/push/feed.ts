@@ -5,6 +5,7 @@
  * Invariant: a cursor gets each record once and in order, and only those of the topic with its id.
  */
 
+import { onAbort } from '../../../base/connection-fault.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { readBounds } from '../../../client/offsets.ts'
 import { type ReadBatch, Reader } from '../../../client/reader.ts'
@@ -139,7 +140,7 @@ export class Feed {
       reader.stop()
       void client.close()
     }
-    signal.addEventListener('abort', stop)
+    const stopListening = onAbort(signal, stop)
     try {
       if (signal.aborted) return
       for await (const batch of reader.batches()) {
@@ -151,7 +152,7 @@ export class Feed {
         await this.#whenRoom(signal)
       }
     } finally {
-      signal.removeEventListener('abort', stop)
+      stopListening()
       stop()
     }
   }

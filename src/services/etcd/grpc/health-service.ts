@@ -1,4 +1,6 @@
 /** gRPC's own service `Health`, by which load balancers and Kubernetes ask whether a server works. */
+
+import { onAbort } from '../../../base/connection-fault.ts'
 import { KvError } from '../../../kv/errors.ts'
 import { int64, string } from '../../../protocol/protobuf/protobuf-message.ts'
 import { type EtcdMethods, serverStreaming, unary } from './method.ts'
@@ -19,7 +21,7 @@ export function healthMethods({ readiness }: Pick<StoreNode, 'readiness'>): Etcd
       return { status: statusNow() }
     }),
     Watch: serverStreaming(HealthCheckRequest, HealthCheckResponse, async ({ service }, { send, signal }) => {
-      const ended = new Promise(resolve => signal.addEventListener('abort', resolve, { once: true }))
+      const ended = new Promise<void>(resolve => onAbort(signal, resolve))
       const status = service === WHOLE_SERVER ? statusNow() : ServingStatus.SERVICE_UNKNOWN
       await send({ status })
       if (status === ServingStatus.NOT_SERVING) {

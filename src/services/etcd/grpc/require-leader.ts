@@ -9,6 +9,7 @@
  * its watches if it is refused. etcd's followers still believe in the old leader then, and ours do not.
  */
 import { type Clock, pause, type Timer } from '../../../base/clock.ts'
+import { onAbort } from '../../../base/connection-fault.ts'
 import type { RpcHeaders } from '../../../base/rpc.ts'
 import { KvError } from '../../../kv/errors.ts'
 import { type EtcdMethod, type EtcdServices, type MessageStream, mapMethods } from './method.ts'
@@ -73,7 +74,7 @@ class LeaderStreams {
     const lost = Promise.withResolvers<never>()
     const ended = new AbortController()
     const end = () => ended.abort(stream.signal.reason)
-    stream.signal.addEventListener('abort', end, { once: true })
+    onAbort(stream.signal, end)
     if (this.#ends.size === 0) this.#checkLater(0)
     this.#ends.add(lost.reject)
     try {

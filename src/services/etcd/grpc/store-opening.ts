@@ -9,6 +9,7 @@
  * too.
  */
 import type { Clock } from '../../../base/clock.ts'
+import { onAbort } from '../../../base/connection-fault.ts'
 import type { RpcHeaders, RpcMethod, RpcMethods, RpcStream } from '../../../base/rpc.ts'
 import type { KvAuthorizer } from '../../../kv/access/kv-authorizer.ts'
 import { KvError } from '../../../kv/errors.ts'
@@ -71,13 +72,13 @@ export class StoreOpening<Opened> {
     return new Promise(resolve => {
       const end = (opened?: Opened) => {
         timer.cancel()
-        signal.removeEventListener('abort', giveUp)
+        stopListening()
         this.#waiting.delete(end)
         resolve(opened)
       }
       const giveUp = () => end()
       const timer = this.#options.clock.after(ROUND_MS, giveUp, 'kv-opening')
-      signal.addEventListener('abort', giveUp)
+      const stopListening = onAbort(signal, giveUp)
       this.#waiting.add(end)
       if (!this.#isTrying) void this.#try()
     })

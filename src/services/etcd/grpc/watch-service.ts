@@ -11,6 +11,7 @@
  */
 import { ownCopyOf } from '../../../base/buffer-pool.ts'
 import type { Clock, Timer } from '../../../base/clock.ts'
+import { onAbort } from '../../../base/connection-fault.ts'
 import { Semaphore } from '../../../base/semaphore.ts'
 import type { KvAuthorizer } from '../../../kv/access/kv-authorizer.ts'
 import { Permit } from '../../../kv/access/permit.ts'
@@ -99,7 +100,7 @@ class WatchStream {
   /** Resolves when the client has gone. A client that has sent its last request still gets changes. */
   async serve(): Promise<void> {
     const { signal } = this.#stream
-    signal.addEventListener('abort', () => this.#over.resolve(), { once: true })
+    onAbort(signal, () => this.#over.resolve())
     this.#readRequests().catch(this.#over.reject)
     try {
       await this.#over.promise

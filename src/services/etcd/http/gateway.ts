@@ -3,6 +3,8 @@
  *
  * The table of paths names procedures that the store may lack. They are answered as unimplemented.
  */
+
+import { onAbort } from '../../../base/connection-fault.ts'
 import type { HttpRequest, HttpResponse, WritePart } from '../../../base/http/http.ts'
 import { JsonError, JsonParser } from '../../../base/json/json-parser.ts'
 import { KvError, Status } from '../../../kv/errors.ts'
@@ -150,7 +152,7 @@ function answerWith(
   if (!(response instanceof StreamedMessage)) return json(200, messageToJson(fields, response))
   // A piece of the body may take long, and nobody needs it if the client has gone.
   if (gone.aborted) response.release()
-  gone.addEventListener('abort', () => response.release(), { once: true })
+  onAbort(gone, () => response.release())
   const body = (write: WritePart) => writeStreamed(fields, response, write)
   // The store may close or drop the snapshot amid the body. As with gRPC, only the client hears of that.
   return { status: 200, headers: JSON_TYPE, body, onError() {} }

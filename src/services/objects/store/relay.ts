@@ -7,6 +7,7 @@
  */
 
 import { type Clock, pause } from '../../../base/clock.ts'
+import { onAbort } from '../../../base/connection-fault.ts'
 import type { Leadership } from '../../../blob-log/blob-log.ts'
 import { hasLetter } from '../../../blob-log/records.ts'
 import { Operation } from '../../../security/acl.ts'
@@ -40,7 +41,7 @@ export function openRelays(host: ServiceHost<never>): (leadership: Leadership<Bu
   return leadership => {
     const relay = new Relay(host, leadership)
     relays.add(relay)
-    leadership.signal.addEventListener('abort', () => {
+    onAbort(leadership.signal, () => {
       relays.delete(relay)
       relay.disconnect()
     })

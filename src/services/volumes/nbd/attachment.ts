@@ -7,6 +7,7 @@
  * - Nothing is written after the client has gone.
  */
 import type { Timer } from '../../../base/clock.ts'
+import { onAbort } from '../../../base/connection-fault.ts'
 import type { LogFields } from '../../../base/logger.ts'
 import { Refusal } from '../../../blob-log/blob-log.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
@@ -34,7 +35,7 @@ export class Attachment {
     this.#session = session
     this.#volume = volume
     this.#claim = claim
-    session.client.signal.addEventListener('abort', () => this.#renewal?.cancel())
+    onAbort(session.client.signal, () => this.#renewal?.cancel())
   }
 
   /** Runs a command that needs the epoch, until its outcome is known. */
