@@ -407,7 +407,10 @@ describe('the world outside is handed in:', () => {
         /^src\/(index|global-setup)\.ts$/,
         // A worker prints the errors that its program does not handle.
         /^src\/queue\.ts$/,
+        // An exception in an abort listener becomes a warning.
+        /^src\/base\/connection-fault\.ts$/,
         // These files load a module of Node on first use, with `process.getBuiltinModule`.
+        /^src\/base\/collections\/long-key-map\.ts$/,
         /^src\/protocol\/compression\.ts$/,
         /^src\/storage\/log\/compaction\/cleaner-keys\.ts$/,
         /^src\/cluster\/links\/peer-proof\.ts$/,

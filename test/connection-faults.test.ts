@@ -62,7 +62,7 @@ async function startVoter(): Promise<ServedBroker> {
     'loggerhead.acme.terms.accepted': true,
     'loggerhead.acme.directory': 'https://127.0.0.1:1/directory',
     'loggerhead.acme.names': 'kafka.example.test',
-    'loggerhead.acme.http.port': challengePort,
+    'loggerhead.acme.http.port': challengePort!,
   }
   const config = loadConfig({ table: allSettings(), overrides })
   return startServedBroker({
@@ -95,7 +95,10 @@ const CLIENTS = {
   ],
   NBD: () => [portOf(broker.volumesUrl), Buffer.alloc(64, 0xff)],
   NFS: () => [portOf(broker.filesUrl), Buffer.alloc(64, 0xff)],
-  peer: () => [voter.broker.context.config.quorum!.listener.port, Buffer.from('00000004ffffffff', 'hex')],
+  peer: () => [
+    voter.broker.context.config.quorum!.listener.port,
+    Buffer.from('00000020'.padEnd(72, 'f'), 'hex'),
+  ],
   ACME: () => [
     voter.broker.context.config.value('loggerhead.acme.http.port'),
     'GET / HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n',

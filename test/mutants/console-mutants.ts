@@ -119,7 +119,7 @@ export const consoleMutants: readonly Mutant[] = [
   {
     breaks: 'a token of the console counts where its password does not',
     file: 'src/server/sessions.ts',
-    text: '    if (withPasswords.length === 0) return undefined\n',
+    text: ' || !takesPasswords(host)',
   },
   {
     breaks: 'another port of the machine can use the console',

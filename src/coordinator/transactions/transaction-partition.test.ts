@@ -379,7 +379,7 @@ test('long ids are limited in bytes for each user, until they expire', async () 
     )
   let count = 0
   while (count < 100 && (await register(`${count}`, 'ann'))) count++
-  expect([count, await register('0', 'ann'), await register('b', 'bob')]).toEqual([52, true, true])
+  expect([count, await register('0', 'ann'), await register('b', 'bob')]).toEqual([6, true, true])
   await partition.expire(() => 1, 1)
   expect(await register('next', 'ann')).toBe(true)
 })

@@ -22,7 +22,7 @@ export class Subscriptions {
   readonly #byKey = new LongKeyMap<Subscription>()
   readonly #byMember = new WeakMap<ConsumerMetadata, Subscription>()
   /** For each topic and each expression, the number of subscriptions that name it. */
-  readonly #names = new Map<string, number>()
+  readonly #names = new LongKeyMap<number>()
   readonly #sources = new Map<string, number>()
   readonly regexes = new Map<string, RegexSubscription>()
   #bytes = 0
@@ -40,7 +40,7 @@ export class Subscriptions {
   }
 
   add(metadata: ConsumerMetadata): Subscription {
-    const names = new Set(metadata.subscribedTopicNames.filter(fitsTopicName).sort())
+    const names = new Set(metadata.subscribedTopicNames.toSorted())
     const regex = metadata.subscribedTopicRegex || null
     const key = JSON.stringify([regex, ...names])
     const subscription = this.#byKey.get(key) ?? { key, names, regex, members: 0 }
@@ -77,7 +77,7 @@ export class Subscriptions {
 
   /** Returns the topics of one subscription, or of all. */
   topicsOf(subscription?: Subscription): Set<string> {
-    const topics = new Set(subscription?.names ?? this.#names.keys())
+    const topics = new Set((subscription?.names ?? this.#names).keys().filter(fitsTopicName))
     const sources = subscription ? [subscription.regex ?? ''] : this.regexes.keys()
     for (const source of sources) for (const name of this.regexes.get(source)?.topics ?? []) topics.add(name)
     return topics
