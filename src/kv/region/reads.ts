@@ -7,7 +7,9 @@
  *   speed.
  * - `local`: the read sees what this replica has, within the bounds of the request.
  */
+
 import type { Clock } from '../../base/clock.ts'
+import { coalesced } from '../../base/coalesced.ts'
 
 export type ReadLevel = 'log' | 'index' | 'lease' | 'local'
 
@@ -32,8 +34,8 @@ export interface ReadsOptions {
 
 export class Reads {
   readonly #options: ReadsOptions
-  readonly #byIndex = new Coalescer(() => this.#ask(false))
-  readonly #byLease = new Coalescer(() => this.#ask(true))
+  readonly #byIndex = coalesced(() => this.#ask(false))
+  readonly #byLease = coalesced(() => this.#ask(true))
   /** Time for which this replica is known to have had every committed command. */
   #currentAt = -Infinity
 
@@ -43,11 +45,10 @@ export class Reads {
 
   /** Resolves when a read may begin. */
   async wait({ level, maxStalenessMs, minRevision }: Reading): Promise<void> {
-    if (level === 'index') await this.#byIndex.ask()
-    if (level === 'lease') await this.#byLease.ask()
+    if (level === 'index') await this.#byIndex()
+    if (level === 'lease') await this.#byLease()
     const { clock, whenRevision } = this.#options
-    if (maxStalenessMs !== undefined && clock.mono() - this.#currentAt > maxStalenessMs)
-      await this.#byIndex.ask()
+    if (maxStalenessMs !== undefined && clock.mono() - this.#currentAt > maxStalenessMs) await this.#byIndex()
     if (minRevision !== undefined) await whenRevision(minRevision)
   }
 
@@ -56,30 +57,5 @@ export class Reads {
     const askedAt = clock.mono()
     await catchUp(byLease)
     this.#currentAt = Math.max(this.#currentAt, askedAt)
-  }
-}
-
-/** Lets all callers who come while a question is under way share the next one. */
-export class Coalescer<T = void> {
-  readonly #ask: () => Promise<T>
-  #running: Promise<unknown> | undefined
-  #next: Promise<T> | undefined
-
-  constructor(ask: () => Promise<T>) {
-    this.#ask = ask
-  }
-
-  /** Resolves with the answer to a question that was asked after the call. */
-  ask(): Promise<T> {
-    this.#next ??= this.#askNext()
-    return this.#next
-  }
-
-  async #askNext(): Promise<T> {
-    await this.#running
-    this.#next = undefined
-    const running = this.#ask()
-    this.#running = running.catch(() => {})
-    return running
   }
 }

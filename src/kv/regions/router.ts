@@ -6,13 +6,14 @@
  * - The broker has one question to the oracle under way. So the oracle's load grows with the brokers, and not
  *   with the requests.
  */
+
 import { type Clock, nextTurn, pause } from '../../base/clock.ts'
+import { coalesced } from '../../base/coalesced.ts'
 import { decodeStored, encodeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { isKvError, KvError, type KvErrorName } from '../errors.ts'
 import { encodeCommand, type NewCommand } from '../machine/command.ts'
 import { RegionMap, ROOT } from '../machine/region-map.ts'
 import { MAP_KEY } from '../mvcc/keys.ts'
-import { Coalescer } from '../region/reads.ts'
 import type { Region } from '../region/region.ts'
 import { type NewRequest, type Now, type RegionNetwork, Request, Response, type Result } from './messages.ts'
 import type { RetryCause } from './region-admin.ts'
@@ -59,7 +60,7 @@ export class Router {
   #newest = { generation: 0, revision: 0 }
   /** The revisions that the callers of the next question want. */
   #wanted = { count: 0, above: 0 }
-  readonly #oracle = new Coalescer(() => this.#askOracle())
+  readonly #sharedAskOracle = coalesced(() => this.#askOracle())
   /** The commands of this turn, for each region. */
   readonly #batches = new Map<number, { commands: Buffer[]; bytes: number; sent: Promise<Response> }>()
   isClosed = false
@@ -106,7 +107,7 @@ export class Router {
 
   /** Returns the newest revision: no write with a higher one was answered before the call. */
   now(): Promise<Now> {
-    return this.#oracle.ask()
+    return this.#sharedAskOracle()
   }
 
   /** Returns the last of some new revisions, which are all above one. */
@@ -115,7 +116,7 @@ export class Router {
     wanted.above = Math.max(wanted.above, above)
     wanted.count += count
     const upTo = wanted.count
-    return (await this.#oracle.ask()).revision - wanted.count + upTo
+    return (await this.#sharedAskOracle()).revision - wanted.count + upTo
   }
 
   /** Runs `attempt` until it is no longer refused for a reason that time mends. */

@@ -8,11 +8,12 @@
  * - Stamps rise along the log, because one batch asks at a time, and no batch goes to another leader.
  * - After `barrier`, this replica has applied every command whose stamp was handed out before the call.
  */
+
 import { type Clock, nextTurn } from '../../base/clock.ts'
+import { coalesced } from '../../base/coalesced.ts'
 import { KvError } from '../errors.ts'
 import { encodeCommand } from '../machine/command.ts'
 import type { Outcome } from '../machine/machine.ts'
-import { Coalescer } from '../region/reads.ts'
 import type { Region } from '../region/region.ts'
 import type { Leadership } from './leadership.ts'
 
@@ -39,7 +40,7 @@ export class Stamper {
   #asking: Promise<void> | undefined
   /** Resolves with whether the last batch was committed. */
   #appended: { readonly term: number; readonly committed: Promise<boolean> } | undefined
-  readonly #barriers = new Coalescer(() => this.#runBarrier())
+  readonly #sharedBarrier = coalesced(() => this.#runBarrier())
 
   constructor(options: StamperOptions) {
     this.#options = options
@@ -54,7 +55,7 @@ export class Stamper {
   }
 
   barrier(): Promise<void> {
-    return this.#barriers.ask()
+    return this.#sharedBarrier()
   }
 
   async #run(): Promise<void> {

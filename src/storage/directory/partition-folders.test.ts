@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { replaceFile } from '../../base/disk.ts'
 import { silentLogger } from '../../base/logger.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
@@ -20,3 +20,24 @@ test('a deleted folder can be renamed even if a crash has left an earlier one un
   await folders.removeDeleted()
   expect(await disk.list('/data')).toEqual([])
 })
+
+test.each([10, 100])(
+  'deleting %i partitions at once removes each folder once, and lists few times',
+  async count => {
+    const indexes = Array.from({ length: count }, (_, index) => index)
+    const disk = new MemoryDisk({ folders: indexes.map(index => `/data/events-${index}`) })
+    const folders = new PartitionFolders(disk, '/data', silentLogger)
+    folders.ignoresCase = true
+    const [lists, removals] = [vi.spyOn(disk, 'list'), vi.spyOn(disk, 'removeDirectory')]
+    await Promise.all(
+      indexes.map(async partition => {
+        const replica = newReplica({ topicId: Buffer.alloc(16, 7), partition, incarnation: 0 }, 'events')
+        await folders.setAside(`events-${partition}`, replica)
+        await folders.removeDeleted()
+      }),
+    )
+    expect(removals).toHaveBeenCalledTimes(count)
+    expect(lists.mock.calls.length).toBeLessThan(8)
+    expect(await disk.list('/data')).toEqual([])
+  },
+)

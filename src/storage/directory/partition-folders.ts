@@ -5,6 +5,7 @@
  * name is durable before any file is deleted. A crash therefore never leaves half a folder under a topic's
  * name.
  */
+import { coalesced } from '../../base/coalesced.ts'
 import type { Disk } from '../../base/disk.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { LogIdentity } from '../journal/journal-entry.ts'
@@ -36,6 +37,9 @@ export class PartitionFolders {
   #listed: Set<string> | undefined
   /** Names of the folders that `keepStray` had renamed before this start. */
   #strays: ReadonlySet<string> = new Set()
+  // A deleted topic needs these for each of its partitions at once.
+  readonly #listRoot = coalesced(async () => new Set(await this.#disk.list(this.#root)))
+  readonly #syncRoot = coalesced(() => this.#disk.syncDirectory(this.#root))
 
   constructor(disk: Disk, root: string, logger: Logger) {
     this.#disk = disk
@@ -89,7 +93,7 @@ export class PartitionFolders {
 
   async #isSpelled(name: string): Promise<boolean> {
     if (!this.ignoresCase) return true
-    return (this.#listed ?? new Set(await this.#disk.list(this.#root))).has(name)
+    return (this.#listed ?? (await this.#listRoot())).has(name)
   }
 
   /**
@@ -102,7 +106,7 @@ export class PartitionFolders {
     // If a crash interrupted an earlier removal of this replica, a folder with the name `name` may already
     // exist. It is deleted first.
     if (await this.#disk.exists(path)) {
-      await this.#disk.syncDirectory(this.#root)
+      await this.#syncRoot()
       await this.#disk.removeDirectory(path)
     }
     await this.#rename(folder, name)
@@ -221,18 +225,19 @@ export class PartitionFolders {
     }
   }
 
-  async removeDeleted(): Promise<void> {
+  /** Deletes all folders that `setAside` has renamed. */
+  readonly removeDeleted = coalesced(async () => {
     const names = (await this.#disk.list(this.#root)).filter(
       name => parseFolderName(name)?.stage === 'delete',
     )
     if (names.length === 0) return
-    await this.#disk.syncDirectory(this.#root)
+    await this.#syncRoot()
     for (const name of names) await this.#disk.removeDirectory(`${this.#root}/${name}`)
-  }
+  })
 
   async #rename(from: string, to: string): Promise<void> {
     if (!(await this.#disk.exists(`${this.#root}/${from}`)) || !(await this.#isSpelled(from))) return
     await this.#disk.rename(`${this.#root}/${from}`, `${this.#root}/${to}`)
-    await this.#disk.syncDirectory(this.#root)
+    await this.#syncRoot()
   }
 }
