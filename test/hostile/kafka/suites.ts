@@ -128,13 +128,24 @@ function suiteOf(name: string, { user, wanted, stateSize, nodes, usesTls = false
           },
         }
       }
-      return handlers
-        .toSorted((a, b) => rankOf(a.api.name) - rankOf(b.api.name))
-        .flatMap(handler => [...hostileFramesOf(handler, topicIds)])
+      return orderedForms(topicIds)
         .filter(form => wanted.test(form.name))
         .map(requestOf)
     },
   }
+}
+
+/** The writes fill the broker up to its limits, so the queries for everything are sent again after them. */
+function orderedForms(topicIds: readonly string[]): HostileFrames[] {
+  const [queries = [], writes = [], ...deletions] = ORDER.map((_, rank) =>
+    handlers
+      .filter(({ api }) => rankOf(api.name) === rank)
+      .flatMap(handler => [...hostileFramesOf(handler, topicIds)]),
+  )
+  const again = queries
+    .filter(({ name }) => name.endsWith('everything'))
+    .map(form => ({ ...form, name: `${form.name} after the writes` }))
+  return [queries, writes, again, ...deletions].flat()
 }
 
 function allowEverything(client: RawClient) {
