@@ -15,11 +15,12 @@
  */
 
 import { BufferPool } from '../base/buffer-pool.ts'
-import { nextTurn, TurnBudget } from '../base/clock.ts'
+import { nextTurn } from '../base/clock.ts'
 import type { Logger } from '../base/logger.ts'
 import { MetricRegistry, type Metrics } from '../base/metrics.ts'
 import type { Address, Network } from '../base/network.ts'
 import { RetentionClock } from '../base/retention-clock.ts'
+import { TurnQueue } from '../base/turn-queue.ts'
 import type { World } from '../base/world.ts'
 import type { KafkaClient } from '../client/kafka-client.ts'
 import { Cluster } from '../cluster/cluster.ts'
@@ -456,7 +457,7 @@ function contextOf(
   const logLevels = new LogLevels(logger)
   for (const written of [settings.shared, settings.own]) ignored.warnOfBroker(written)
   const sessionsMax = config.value('max.incremental.fetch.session.cache.slots')
-  const turnBudget = new TurnBudget(clock)
+  const turnBudget = new TurnQueue(clock)
   const scheduler = new RequestScheduler(clock)
   const clientMemory = (share: number) => {
     const responses = new ResponseMemory(Math.ceil(share * config.value('loggerhead.response.memory.bytes')))

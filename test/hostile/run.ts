@@ -160,11 +160,9 @@ async function runRound(
   const answered = Promise.all(Array.from({ length: copies }, send))
   const readings: Usage[] = []
   try {
-    await Promise.race([
-      request.whenSent?.(),
-      answered,
-      sleep(300_000).then(() => round.signal.aborted || problems.add('the copies were never sent')),
-    ])
+    const late = sleep(300_000, 'late', { ref: false })
+    if ((await Promise.race([request.whenSent?.(), answered, late])) === 'late')
+      problems.add('the copies were never sent')
     const plateauCpuMs = copies === 1 ? FOLLOW_CPU_MS : PLATEAU_CPU_MS
     readings.push(...(await observe(broker, { plateauCpuMs, idlePolls: 4, answered })))
   } finally {

@@ -57,15 +57,19 @@ async function describeTopic(
   const isAllowed = isGrantedOnTopic(context, Operation.DESCRIBE, topicName)
   const topic = isAllowed ? broker.cluster.metadata.findTopic(topicName) : undefined
   const error = isAllowed ? undefined : new KafkaError('TOPIC_AUTHORIZATION_FAILED')
-  const offsets = topic
-    ? await broker.sharing.offsets.of(groupId, topic, indexes)
-    : indexes.map(partitionIndex => ({ partitionIndex, startOffset: -1, leaderEpoch: 0, lag: -1, error }))
+  const budget = budgetOf(context)
+  const describePart = async (part: number[]) => {
+    const offsets = topic
+      ? await broker.sharing.offsets.of(groupId, topic, part)
+      : part.map(partitionIndex => ({ partitionIndex, startOffset: -1, leaderEpoch: 0, lag: -1, error }))
+    return offsets.map(({ partitionIndex, startOffset, leaderEpoch, lag, error }) => {
+      const { errorCode, errorMessage } = error ? wireErrorOf(error, broker) : NO_ERROR
+      return budget.charge({ partitionIndex, startOffset, leaderEpoch, lag, errorCode, errorMessage })
+    })
+  }
   return {
     topicName,
     topicId: topic?.topicId ?? ZERO_UUID,
-    partitions: offsets.map(offset => ({
-      ...offset,
-      ...(offset.error ? wireErrorOf(offset.error, broker) : NO_ERROR),
-    })),
+    partitions: await budget.answerInParts(indexes, describePart),
   }
 }

@@ -4,7 +4,9 @@
  *
  * While the coordinator moves, a call is repeated for some seconds. That is safe for every method.
  */
-import { type Clock, pause, TurnBudget } from '../../base/clock.ts'
+
+import { type Clock, pause } from '../../base/clock.ts'
+import { TurnQueue } from '../../base/turn-queue.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { InputOf, OutputOf, ShareCoordinator, ShareMethod } from '../../coordinator/share-coordinator.ts'
 import type { ShareKey } from '../../coordinator/share-state/share-state.ts'
@@ -51,12 +53,12 @@ export interface StateClientOptions {
 
 export class StateClient {
   readonly #options: StateClientOptions
-  readonly #budget: TurnBudget
+  readonly #budget: TurnQueue
   #isClosed = false
 
   constructor(options: StateClientOptions) {
     this.#options = options
-    this.#budget = new TurnBudget(options.clock)
+    this.#budget = new TurnQueue(options.clock)
   }
 
   /**

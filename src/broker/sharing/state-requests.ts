@@ -1,6 +1,5 @@
 /** Serves the five APIs of the share coordinator. Their messages differ only in the fields of a partition. */
 
-import { nextTurn } from '../../base/clock.ts'
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { requireStorable } from '../../coordinator/groups/heartbeat/record-format.ts'
 import type { InputOf, ShareMethod } from '../../coordinator/share-coordinator.ts'
@@ -44,7 +43,7 @@ export async function serveStates<M extends ShareMethod, Blank extends object>(
     const served = []
     for (const input of partitions) {
       served.push(serve(topicId, input))
-      if (served.length % TURN_PARTITIONS === 0) await nextTurn(broker.clock)
+      if (served.length % TURN_PARTITIONS === 0) await broker.turnBudget.yield()
     }
     results.push({ topicId, partitions: await Promise.all(served) })
     await broker.turnBudget.pause()
