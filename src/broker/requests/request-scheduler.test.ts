@@ -20,7 +20,25 @@ test.each([10, 500])(
       turns.push([])
       for (const task of tasks.splice(0)) await task()
     }
-    expect(turns.slice(0, 3)).toEqual([['flood'], ['heartbeat', 'flood'], ['flood']])
-    expect(turns).toHaveLength(count)
+    expect(turns.slice(0, 4)).toEqual([[], ['flood'], ['heartbeat', 'flood'], ['flood']])
+    expect(turns).toHaveLength(1 + count)
   },
 )
+
+test('waiting requests leave out a turn that is already long, but never two in a row', async () => {
+  let nowMs = 0
+  const tasks: (() => void)[] = []
+  const scheduler = new RequestScheduler({ mono: () => nowMs, soon: run => void tasks.push(run) } as Clock)
+  const turns: number[] = []
+  let turn = 0
+  for (let i = 0; i < 3; i++)
+    void scheduler.nextTurn('flow').then(() => {
+      nowMs += 50
+      turns.push(turn)
+    })
+  for (; tasks.length > 0; turn++) {
+    nowMs += 100
+    for (const task of tasks.splice(0)) await task()
+  }
+  expect(turns).toEqual([2, 4, 6])
+})

@@ -12,6 +12,10 @@ import { FairQueue } from '../../base/collections/fair-queue.ts'
 const SHARE_MS = 8
 /** Time of a turn after which large frames are no longer read either. */
 const OVERRUN_MS = 20
+/**
+ * After this time for new requests, those that wait leave out one turn, so that two long steps do not add up.
+ */
+const SKIP_MS = 40
 const TASKS_MAX = 256
 
 /** Returns the flow of a request. A client's floods of one API do not delay its own heartbeats. */
@@ -26,6 +30,7 @@ export class RequestScheduler {
   /** Whether the event loop is known to be in the same turn as at `#beganMs`. */
   #isSameTurn = false
   #isScheduled = false
+  #hasSkipped = false
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -49,7 +54,10 @@ export class RequestScheduler {
   nextTurn(flow: string): Promise<void> {
     return new Promise(resolve => {
       this.#waiting.push(flow, resolve)
-      if (!this.#isScheduled) this.#schedule()
+      if (this.#isScheduled) return
+      this.#isScheduled = true
+      // A task that is added while sockets are read still runs in the same turn.
+      this.#clock.soon(() => this.#schedule())
     })
   }
 
@@ -67,10 +75,13 @@ export class RequestScheduler {
     const clock = this.#clock
     this.#isScheduled = this.#waiting.length > 0
     if (!this.#isScheduled) return
+    const scheduledMs = clock.mono()
     const resume = () => {
-      if (clock.mono() - this.#beganMs < SHARE_MS) this.#waiting.shift()!()
+      if (!this.#hasSkipped && clock.mono() - this.#beganMs < SHARE_MS) this.#waiting.shift()!()
     }
     clock.soon(() => {
+      this.#hasSkipped = !this.#hasSkipped && clock.mono() - scheduledMs > SKIP_MS
+      if (this.#hasSkipped) return
       this.#beginShare(clock.mono())
       this.#waiting.shift()!()
     })
