@@ -38,6 +38,7 @@ import {
   firstOfEachName,
   memberUuid,
   newMemberId,
+  PROTOCOLS_MAX,
   serveHeartbeat,
   serveJoin,
   serveLeave,
@@ -209,9 +210,11 @@ export class GroupCoordinator {
     if (sessionTimeoutMs < groupMinSessionTimeoutMs || sessionTimeoutMs > groupMaxSessionTimeoutMs) {
       return refusedJoin(ErrorCode.INVALID_SESSION_TIMEOUT, memberId)
     }
+    const protocols = firstOfEachName(request.protocols)
+    if (protocols.length > PROTOCOLS_MAX) return refusedJoin(ErrorCode.INVALID_REQUEST, memberId)
     const input = {
       ...request,
-      protocols: firstOfEachName(request.protocols),
+      protocols,
       clientId,
       clientHost,
       newMemberId: newMemberId(request.groupInstanceId ?? clientId, this.#random),

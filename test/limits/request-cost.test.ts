@@ -5,6 +5,7 @@ import { DeleteRecords } from '../../src/protocol/messages/delete-records.ts'
 import { DescribeConfigs } from '../../src/protocol/messages/describe-configs.ts'
 import { DescribeProducers } from '../../src/protocol/messages/describe-producers.ts'
 import { Fetch } from '../../src/protocol/messages/fetch.ts'
+import { JoinGroup } from '../../src/protocol/messages/join-group.ts'
 import { ListGroups } from '../../src/protocol/messages/list-groups.ts'
 import { ListOffsets } from '../../src/protocol/messages/list-offsets.ts'
 import { SyncGroup } from '../../src/protocol/messages/sync-group.ts'
@@ -103,6 +104,23 @@ test('binary fields above 16 MiB together are refused before a handler sees them
   }
   expect(await sync(17)).toBe(INVALID_REQUEST)
   expect(await sync(16)).not.toBe(INVALID_REQUEST)
+})
+
+test('a member may offer 100 protocols, and no more', async () => {
+  const { client } = await startLiveBroker()
+  const join = async (count: number) => {
+    const protocols = times(count, index => ({ name: `p${index}`, metadata: Buffer.alloc(0) }))
+    const request = {
+      groupId: 'g',
+      sessionTimeoutMs: 10_000,
+      memberId: '',
+      protocolType: 'consumer',
+      protocols,
+    }
+    return (await client.request(JoinGroup, 5, request)).errorCode
+  }
+  expect(await join(101)).toBe(INVALID_REQUEST)
+  expect(await join(100)).not.toBe(INVALID_REQUEST)
 })
 
 test('repeated entries are answered as Apache Kafka answers them', async () => {

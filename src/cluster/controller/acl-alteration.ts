@@ -30,6 +30,8 @@ const ALL_BYTES_MAX = 2_000_000
 const FILTERS_MAX = 1_000
 /** Maximum number of times that one request may compare a filter with a rule. */
 const COMPARISONS_MAX = 1_000_000
+/** Finding that an earlier filter has removed a rule takes as long as this many comparisons. */
+const COMPARISONS_PER_REPEAT = 5
 /** Each filter returns all rules that it matches, until the response has this many repetitions. */
 const REPEATS_MAX = 1_000
 
@@ -98,7 +100,7 @@ export function deleteAcls(
     if (error) return { error, acls: [] }
     const candidates = candidatesFor(filter)
     comparisons += candidates.length
-    if (comparisons > COMPARISONS_MAX)
+    if (comparisons + COMPARISONS_PER_REPEAT * repeats > COMPARISONS_MAX)
       throw new KafkaError('INVALID_REQUEST', 'the filters select too many rules: send fewer in one request')
     const selected = candidates.filter(
       acl => matchesAcl(filter, acl) && (left.has(acl) || repeats++ < REPEATS_MAX),

@@ -104,6 +104,11 @@ export function memberUuid(random: Random): string {
 }
 
 /**
+ * Clients offer two or three. Choosing one compares each of a member's protocols with those of all others.
+ */
+export const PROTOCOLS_MAX = 100
+
+/**
  * Keeps only the first protocol of each name. Otherwise, the member would be counted several times among the
  * supporters of the protocol.
  */
