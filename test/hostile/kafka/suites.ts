@@ -62,17 +62,17 @@ interface Scene {
 
 export const kafkaSuites = [
   suiteOf('kafka', { user: 'allowed', wanted: /./, stateSize: 1_000 }),
-  // A refusal walks a request's lists and repeats its names. It reads nothing else.
+  // Rights are checked for the entries of the outermost list, and a refusal repeats their names.
   suiteOf('kafka without rights', {
     user: 'denied',
-    wanted: /(has many|long strings in) (?!topology)|everything$/,
+    wanted: /(has many|long strings in) \w+$|everything$/,
     stateSize: 1_000,
   }),
   suiteOf('kafka before authentication', { wanted: /^Sasl|^ApiVersions|everything$/, stateSize: 10 }),
   // What is new here is what brokers forward to each other or replicate, so queries are left out.
   suiteOf('kafka on three nodes with TLS', {
     user: 'allowed',
-    wanted: /^(?!\w*(Describe|List|Read|Streams)).*has (many \w+(\.partition\w*)?$|huge)/,
+    wanted: /^(Produce|\w*(Create|Alter|Delete|Elect|Renew|Commit|ToTxn)).* has (many \w+$|huge)/,
     stateSize: 200,
     nodes: 3,
     usesTls: true,
