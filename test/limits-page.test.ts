@@ -180,9 +180,9 @@ test('fixed limits have the values of the source', () => {
       'REPEATED_BYTES_MAX = 64 << 20',
     ],
     'filters of one watch': ['src/services/etcd/grpc/watch-service.ts', 'FILTERS_MAX = 100'],
-    'records of all produce requests to the REST Proxy v2 that are under way': [
-      'src/services/bus/proxy/produce.ts',
-      'MAX = 50 * RECORDS_MAX',
+    'records of all produce requests to the REST Proxy that are under way': [
+      'src/services/bus/proxy/produce-memory.ts',
+      'BYTES_MAX = 256 << 20',
     ],
     'listings of buckets, directories and extents on one broker at a time': [
       'src/broker/blobs/blobs.ts',

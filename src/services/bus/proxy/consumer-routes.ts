@@ -72,8 +72,8 @@ const lowerCase = v.pipe(
 const ofPartition = { topic: name, partition: v.pipe(integer, v.minValue(0), v.maxValue(2 ** 31 - 1)) }
 const ofOffset = {
   ...ofPartition,
-  offset: v.pipe(integer, v.minValue(-1)),
-  metadata: v.nullish(v.string(), ''),
+  offset: v.pipe(integer, v.minValue(-1), v.maxValue(Number.MAX_SAFE_INTEGER - 1)),
+  metadata: v.nullish(v.pipe(v.string(), v.maxBytes(0x7fff)), ''),
 }
 const time = v.union([integer, v.pipe(v.string(), v.transform(Date.parse), v.number())])
 /** A list in which the last entry for a partition counts, so that repeating one costs nothing. */

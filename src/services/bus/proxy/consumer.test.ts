@@ -232,3 +232,13 @@ test('a partition that a request repeats counts once, with its last entry', () =
     const { json } = await call(scene, `GET ${ONE}/offsets`, { partitions: Array(1_000).fill(partition) })
     expect(json.offsets).toMatchObject([{ offset: 2 }])
   }))
+
+test('an offset or metadata that Kafka cannot carry is refused as invalid', () =>
+  BusScene.play(async scene => {
+    await fill(scene, '1')
+    await create(scene, 'one')
+    for (const fields of [{ offset: Number.MAX_SAFE_INTEGER }, { offset: 0, metadata: 'm'.repeat(40_000) }]) {
+      const offsets = [{ topic: 'orders', partition: 0, ...fields }]
+      expect((await call(scene, `POST ${ONE}/offsets`, { offsets })).status).toBe(400)
+    }
+  }))

@@ -92,14 +92,14 @@ export class Instances {
     for (const { consumer: other } of this.#instances.values())
       if (other !== consumer) others.add(ownerOf(other.config.principal.user), this.#reserved.get(other) ?? 0)
     const { host } = this.#bus
-    const most = host.settings.value(LIMIT)
+    const limit = host.settings.value(LIMIT)
     if (
       bytes > (this.#reserved.get(consumer) ?? 0) &&
-      !others.allows(owner, bytes, most * BYTES_PER_INSTANCE)
+      !others.allows(owner, bytes, limit * BYTES_PER_INSTANCE)
     ) {
       host.noteLimit(LIMIT)
       const problem = 'the consumer instances of this broker name too many topics and partitions'
-      throw refusal(429, 'TOO_MANY_REQUESTS', limitText(problem, LIMIT, most, 'delete one'))
+      throw refusal(429, 'TOO_MANY_REQUESTS', limitText(problem, LIMIT, limit, 'delete one'))
     }
     this.#reserved.set(consumer, bytes)
   }
@@ -169,11 +169,11 @@ export class Instances {
 
   #requireRoom({ user }: Principal): void {
     const { host } = this.#bus
-    const most = host.settings.value(LIMIT)
+    const limit = host.settings.value(LIMIT)
     const holders = [...this.#instances.keys(), ...this.#claims.keys()].map(userOfKey)
-    if (hasRoomAmong(holders, ownerOf(user), most)) return
+    if (hasRoomAmong(holders, ownerOf(user), limit)) return
     host.noteLimit(LIMIT)
-    const message = limitText('this broker has too many consumer instances', LIMIT, most, 'delete one')
+    const message = limitText('this broker has too many consumer instances', LIMIT, limit, 'delete one')
     throw refusal(429, 'TOO_MANY_REQUESTS', message)
   }
 

@@ -7,6 +7,7 @@
  *   at most one part and one unfinished record.
  * - All streams share a limited memory for these. A stream ends if it needs more than would stay free.
  */
+
 import type { HttpResponse, WritePart } from '../../../base/http/http.ts'
 import { isJsonArray, type Json, printJson } from '../../../base/json/json-parser.ts'
 import { SMALL_MESSAGE_BYTES } from '../../../base/rpc.ts'
@@ -17,6 +18,7 @@ import { type Call, errorOf, proxyError, V3 } from './call.ts'
 import { bytesOf, integerOf, invalid, JSON_BYTES_MAX, objectOf, parserOf, textOf } from './fields.ts'
 import { requireCluster } from './metadata.ts'
 import { store } from './produce.ts'
+import { ProduceMemory, RECORD_BYTES } from './produce-memory.ts'
 import { encodeAll, type FoundSchema, findSchema, SCHEMA_TYPES } from './schemas.ts'
 
 const FIELDS = ['partition_id', 'headers', 'key', 'value', 'timestamp']
@@ -30,32 +32,12 @@ const PART_FIELDS = [
   'subject_name_strategy',
 ]
 const LOGIN_CHECK_MS = 10_000
-const STREAMS_BYTES_MAX = 256 << 20
-/** The memory of a record beside its JSON, with its error and its line of the response. */
-const RECORD_BYTES = 1 << 10
 const HEADER_BYTES = 256
 const TIME_MAX = Date.UTC(10_000, 0) - 1
 const [QUOTE, BACKSLASH, OPEN, CLOSE, SPACE] = Buffer.from('"\\{} ')
 
 /** The schemas that the records of one part of the body have named, by how they name them. */
 type Schemas = Map<string, Promise<FoundSchema>>
-
-/** The memory that the streams of a broker hold. */
-class StreamMemory {
-  #bytes = 0
-
-  /** Returns a function that sets the bytes of one stream. It throws if there is no room for more. */
-  open(): (bytes: number) => void {
-    let held = 0
-    return bytes => {
-      const total = this.#bytes - held + bytes
-      if (bytes > held && bytes > STREAMS_BYTES_MAX - total)
-        throw refusal(503, 'UNAVAILABLE', 'the streams of this broker hold too many records: try again later')
-      this.#bytes = total
-      held = bytes
-    }
-  }
-}
 
 export async function produceStream(call: Call): Promise<HttpResponse> {
   const { request, bus } = call
@@ -66,7 +48,7 @@ export async function produceStream(call: Call): Promise<HttpResponse> {
   const parts = request.body[Symbol.asyncIterator]()
   const body = async (write: WritePart) => {
     const splitter = new ObjectSplitter()
-    const hold = bus.part(StreamMemory).open()
+    const hold = bus.part(ProduceMemory).open(call.principal)
     let checkedMs = bus.host.clock.mono()
     try {
       for await (const part of { [Symbol.asyncIterator]: () => parts }) {

@@ -4,6 +4,7 @@
  * Invariant: the whole body is checked before a record is written. From then on, each record has its own
  * result.
  */
+
 import type { HttpResponse } from '../../../base/http/http.ts'
 import type { Json, JsonParser } from '../../../base/json/json-parser.ts'
 import { isJsonArray, isJsonObject } from '../../../base/json/json-parser.ts'
@@ -15,6 +16,7 @@ import type { Host } from '../core/context.ts'
 import { type Produced, SharedProducer } from '../core/shared-producer.ts'
 import { type Call, type Format, formatOf, proxyError, respond, Totals, V2 } from './call.ts'
 import { bytesOf, integerOf, JSON_BYTES_MAX, objectOf, parserOf, textOf } from './fields.ts'
+import { type HoldBytes, ProduceMemory, RECORD_BYTES } from './produce-memory.ts'
 import { encodeAll, findSchema, SCHEMA_TYPES } from './schemas.ts'
 
 const RECORDS_MAX = 10_000
@@ -26,23 +28,12 @@ const NO_HEADERS: OutgoingRecord['headers'] = []
 
 type Draft = { -readonly [Field in keyof OutgoingRecord]: OutgoingRecord[Field] }
 
-/** A record of three bytes takes a hundred when it is parsed, so the limit on bodies does not bound these. */
-class ParsedRecords {
-  static readonly MAX = 50 * RECORDS_MAX
-  count = 0
+export function produce(call: Call): Promise<HttpResponse> {
+  const hold = call.bus.part(ProduceMemory).open(call.principal)
+  return readAndStore(call, hold).finally(() => hold(0))
 }
 
-export async function produce(call: Call): Promise<HttpResponse> {
-  const parsed = call.bus.part(ParsedRecords)
-  const records: Draft[] = []
-  try {
-    return await readAndStore(call, records)
-  } finally {
-    parsed.count -= records.length
-  }
-}
-
-async function readAndStore(call: Call, records: Draft[]): Promise<HttpResponse> {
+async function readAndStore(call: Call, hold: HoldBytes): Promise<HttpResponse> {
   const { bus, request, parameters } = call
   const type = request.header('content-type')
   const format = formatOf(type)
@@ -52,7 +43,12 @@ async function readAndStore(call: Call, records: Draft[]): Promise<HttpResponse>
   }
   if (!/^\d{1,9}$/.test(parameters.partition ?? '0'))
     throw refusal(404, 'NOT_FOUND', 'a partition is a number')
-  const fields = await readRecords(call, parserOf(await request.body.read(JSON_BYTES_MAX)), format, records)
+  const { fields, records } = await readRecords(
+    call,
+    parserOf(await request.body.read(JSON_BYTES_MAX)),
+    format,
+    hold,
+  )
   const hasSchemas = format !== 'binary' && format !== 'json'
   const keyId = hasSchemas ? await encodePart(call, format, 'key', fields, records) : null
   const valueId = hasSchemas ? await encodePart(call, format, 'value', fields, records) : null
@@ -82,12 +78,12 @@ export async function store({ bus, principal, parameters }: Call, records: reado
 }
 
 /**
- * Fills `records`, and returns the other fields. In a format with schemas, the keys and values of the records
+ * Returns the records and the other fields. In a format with schemas, the keys and values of the records
  * are still JSON.
  */
-async function readRecords({ bus, parameters }: Call, parser: JsonParser, format: Format, records: Draft[]) {
+async function readRecords({ bus, parameters }: Call, parser: JsonParser, format: Format, hold: HoldBytes) {
   const { host } = bus
-  const parsed = bus.part(ParsedRecords)
+  const records: Draft[] = []
   const fields = new Map<string, Json>()
   const timestamp = host.clock.wall()
   const ofPath = parameters.partition === undefined ? undefined : Number(parameters.partition)
@@ -108,17 +104,15 @@ async function readRecords({ bus, parameters }: Call, parser: JsonParser, format
     for (const record of parser.elements(draftOf)) {
       if (records.length === RECORDS_MAX)
         throw refusal(413, 'REQUEST_TOO_LARGE', `records: a request may have at most ${RECORDS_MAX}`)
-      if (parsed.count >= ParsedRecords.MAX)
-        throw refusal(503, 'UNAVAILABLE', 'too many records wait for this broker: try again')
       records.push(record)
-      parsed.count++
+      hold(records.length * RECORD_BYTES)
       const pausing = host.turnBudget.pause()
       if (pausing) await pausing
     }
   }
   parser.end()
   if (records.length === 0) throw proxyError('INVALID_FIELD', 'records: the request needs at least one')
-  return fields
+  return { fields, records }
 }
 
 /** An array or an object is wrong here whatever it contains, so its contents need no memory. */
