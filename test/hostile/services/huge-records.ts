@@ -35,8 +35,8 @@ const RECORDS: readonly (() => RecordInput)[] = [
   () => ({ key: `"${fill('é ', HUGE_BYTES)}"` }),
   () => ({ key: `"${fill('é ', 2e6)}"` }),
   () => ({ headers: [{ key: 'ce_subject', value: fill('é ', HUGE_BYTES) }] }),
-  ...[4e6, HUGE_BYTES].map(bytes => () => envelope(`"data":[${fill('{},', bytes)}0]`)),
-  () => envelope(`${fill('"a":null,', 4e6)}"data":0`),
+  ...[2e6, HUGE_BYTES].map(bytes => () => envelope(`"data":[${fill('{},', bytes)}0]`)),
+  () => envelope(`${fill('"a":null,', 2e6)}"data":0`),
 ]
 
 export function hugeRecordRequestsOf(target: Target, broker: ProbedBroker): HostileRequest[] {

@@ -18,10 +18,10 @@ import { isJson, JsonChecker } from './is-json.ts'
 export const HEADERS_MAX = 1_000
 /** Larger data is sent in base64, because escapes can make a text six times as large. */
 const TEXT_BYTES_MAX = 8 << 20
-/** The most that is read of a record's key, and of its headers together. It is parsed without a pause. */
-const ATTRIBUTE_BYTES_MAX = 2 << 20
-/** A larger record in structured mode is taken for plain data, for the same reason. */
-const ENVELOPE_BYTES_MAX = 4 << 20
+/**
+ * The most that is parsed for attributes, without a pause: of a key, of all headers, or in structured mode.
+ */
+const PARSED_BYTES_MAX = 2 << 20
 /** The input for one piece of JSON. It is a multiple of three, so that pieces of base64 can be joined. */
 export const PIECE_BYTES = 96 << 10
 
@@ -71,7 +71,7 @@ export function eventOf({ topic, topicId, partition }: RecordPlace, record: Batc
   fill('id', `${topicId}-${partition}-${offset}`)
   fill('source', `/topics/${topic}`)
   fill('type', 'loggerhead.record')
-  if (key?.length && key.length <= ATTRIBUTE_BYTES_MAX) {
+  if (key?.length && key.length <= PARSED_BYTES_MAX) {
     const text = textOf(key)
     if (text !== undefined && !FORBIDDEN.test(text)) fill('partitionkey', text)
     else fill('partitionkeybase64', key.toString('base64'))
@@ -82,7 +82,7 @@ export function eventOf({ topic, topicId, partition }: RecordPlace, record: Batc
 /** Returns the valid attributes of a record in either mode, and its data. */
 function unwrap({ headers, value }: BatchRecord): { attributes: Map<string, string>; data: Buffer | null } {
   const attributes = new Map<string, string>()
-  let bytesLeft = ATTRIBUTE_BYTES_MAX
+  let bytesLeft = PARSED_BYTES_MAX
   for (const header of headers) {
     const bytes = header.key.length + (header.value?.length ?? 0)
     if (bytes > bytesLeft) continue
@@ -96,7 +96,7 @@ function unwrap({ headers, value }: BatchRecord): { attributes: Map<string, stri
   }
   if (!isEnvelope(attributes.get('datacontenttype'))) return { attributes, data: value }
   try {
-    if (value && value.length <= ENVELOPE_BYTES_MAX) return parseStructured(value)
+    if (value && value.length <= PARSED_BYTES_MAX) return parseStructured(value)
   } catch {
     // It only claims to be an event.
   }

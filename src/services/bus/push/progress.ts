@@ -7,6 +7,7 @@
  * Invariant: each write has the positions, and deletes all retries that are finished. So a new owner never
  * finds a retry together with an earlier or a later state of its partition, and `ordering` holds.
  */
+import type { TurnBudget } from '../../../base/clock.ts'
 import { type BatchRecord, buildBatch, readRecords } from '../../../protocol/record.ts'
 import type { RecordPlace } from '../events/cloud-event.ts'
 import type { Change, Store } from '../state/store.ts'
@@ -38,6 +39,7 @@ export class Progress {
   readonly ledger: Ledger
   readonly #store: Store
   readonly #delivery: Delivery
+  readonly #budget: TurnBudget
   readonly #afterWrite: (error: unknown) => void
   readonly #unsaved: Task[] = []
   #finished: Change[] = []
@@ -45,9 +47,10 @@ export class Progress {
   #nextWrite: Promise<void> | undefined
 
   /** Restores what an earlier owner has stored. `afterWrite` gets undefined if a write has succeeded. */
-  constructor(store: Store, delivery: Delivery, afterWrite: (error: unknown) => void) {
+  constructor(store: Store, delivery: Delivery, budget: TurnBudget, afterWrite: (error: unknown) => void) {
     this.#store = store
     this.#delivery = delivery
+    this.#budget = budget
     this.#afterWrite = afterWrite
     const counts = { delivered: 0, failedAttempts: 0, deadLetters: 0, dropped: 0, lost: 0, filterErrors: 0 }
     const { cursors, ...ledger } = store.get<Fields>('progress') ?? {
@@ -106,7 +109,12 @@ export class Progress {
     const fields: Fields = { ...this.ledger, cursors: Array.from(this.#delivery.cursors.values(), fieldsOf) }
     let failure: unknown
     try {
-      await this.#store.write([{ item: 'progress', fields }, ...finished, ...tasks.map(changeOf)])
+      // Each of these steps copies the records.
+      const isHuge = tasks.some(({ bytes }) => bytes > WRITE_BYTES)
+      if (isHuge) await this.#budget.yield()
+      const retries = tasks.map(changeOf)
+      if (isHuge) await this.#budget.yield()
+      await this.#store.write([{ item: 'progress', fields }, ...finished, ...retries])
     } catch (error) {
       failure = error
       this.#finished = [...finished, ...this.#finished]

@@ -80,7 +80,7 @@ export class Runner {
       blockingChanged: () => this.#isStopped || this.intake.update(),
     }
     this.delivery = new Delivery(policyOf(definition, host), effects, host.random)
-    this.progress = new Progress(store, this.delivery, error => this.#noteWrite(error))
+    this.progress = new Progress(store, this.delivery, host.turnBudget, error => this.#noteWrite(error))
     this.courier = new Courier(bus, store.name)
     this.intake = new Intake(bus, this)
     this.#resources.running++
