@@ -176,7 +176,7 @@ export class JsonParser {
     if (this.#skip('}')) return members
     do {
       const name = this.#name()
-      if (members.has(name) && !this.#options.allowsDuplicates)
+      if (!this.#options.allowsDuplicates && members.has(name))
         throw new JsonError(`duplicate field ${JSON.stringify(name)}`)
       members.set(name, this.#value(depth + 1))
     } while (this.#skip(','))
@@ -196,7 +196,11 @@ export class JsonParser {
 
   #string(): string {
     const start = this.#position++
-    this.#match(PLAIN)
+    const plain = this.#match(PLAIN)!
+    if (this.#text[this.#position] === '"') {
+      this.#position++
+      return plain
+    }
     while (this.#text[this.#position] === '\\') {
       const run = this.#match(ESCAPED)
       if (run === undefined) break
@@ -205,8 +209,7 @@ export class JsonParser {
     }
     if (this.#text[this.#position] !== '"') this.#fail('in string literal')
     this.#position++
-    const quoted = this.#text.slice(start, this.#position)
-    return quoted.includes('\\') ? (JSON.parse(quoted) as string) : quoted.slice(1, -1)
+    return JSON.parse(this.#text.slice(start, this.#position))
   }
 
   /** Returns the next character that is not white space. */
