@@ -6,7 +6,7 @@ import { maintenanceMethods } from './maintenance-service.ts'
 import type { EtcdMethod } from './method.ts'
 import type { StoreNode } from './store-node.ts'
 
-test('only one client at a time makes the broker read the whole store for a hash', async () => {
+test('only one client at a time makes the broker read the whole store for a hash, and none that has gone', async () => {
   let reading = 0
   const read = async () => {
     expect(++reading).toBe(1)
@@ -17,10 +17,14 @@ test('only one client at a time makes the broker read the whole store for a hash
   const store = { read, compactedRevision: 0, revision: 3 }
   const node = { store, clusterId: 1n, memberId: 1n, term: 1 } as unknown as StoreNode
   const { HashKV, Hash } = maintenanceMethods(node, new ManualClock())
-  const ask = (method: EtcdMethod | undefined) =>
-    (method as Extract<EtcdMethod, { unary: unknown }>).unary({ revision: 0n }, () => undefined)
+  const ask = (method: EtcdMethod | undefined, hasGone = false) =>
+    (method as Extract<EtcdMethod, { unary: unknown }>).unary({ revision: 0n }, () => undefined, {
+      hasGone,
+      timeoutMs: undefined,
+    })
   const answers = await Promise.all([ask(HashKV), ask(HashKV), ask(Hash)])
   expect(answers).toMatchObject([{ hash: 7 }, { hash: 7 }, { hash: 7 }])
+  await expect(ask(Hash, true)).rejects.toThrow('timed out')
 })
 
 test('a store has a hash also without keys, and another one with a key', async () => {

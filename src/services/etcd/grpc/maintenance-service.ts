@@ -1,5 +1,7 @@
 /** The part of etcd's service `Maintenance` that shows the state of a member, and moves the leader. */
+
 import { type Clock, nextTurn, pause } from '../../../base/clock.ts'
+import type { RpcCaller } from '../../../base/rpc.ts'
 import { Semaphore } from '../../../base/semaphore.ts'
 import { KvError } from '../../../kv/errors.ts'
 import { nameOfAlarm } from '../../../kv/machine/alarms.ts'
@@ -61,10 +63,11 @@ export function maintenanceMethods(node: StoreNode, clock: Clock): EtcdMethods {
   // does.
   const hashes = new Semaphore(1)
   const soon = () => nextTurn(clock)
-  const hashAt = (revision: number) =>
-    hashes.run(() =>
-      node.store.read(revision, async (view, newest) => ({ hash: await hashOf(view, soon), newest })),
-    )
+  const hashAt = (revision: number, caller: RpcCaller | undefined) =>
+    hashes.run(async () => {
+      if (caller?.hasGone) throw new KvError('TIMED_OUT')
+      return node.store.read(revision, async (view, newest) => ({ hash: await hashOf(view, soon), newest }))
+    })
   return {
     Status: unary({}, StatusResponse, async () => {
       const { quota } = limits.max
@@ -84,14 +87,14 @@ export function maintenanceMethods(node: StoreNode, clock: Clock): EtcdMethods {
         downgradeInfo: {},
       }
     }),
-    Hash: unary({}, HashResponse, async () => {
-      const { hash, newest } = await hashAt(0)
+    Hash: unary({}, HashResponse, async (_request, _headers, caller) => {
+      const { hash, newest } = await hashAt(0, caller)
       return { header: headerOf(node, newest), hash }
     }),
-    HashKV: unary({ revision: id64(1) }, HashKvResponse, async ({ revision }) => {
+    HashKV: unary({ revision: id64(1) }, HashKvResponse, async ({ revision }, _, caller) => {
       // Before the first revision, there were no keys.
       const nothing = { hash: EMPTY_HASH, newest: node.store.revision }
-      const { hash, newest } = revision < 0n ? nothing : await hashAt(Number(revision))
+      const { hash, newest } = revision < 0n ? nothing : await hashAt(Number(revision), caller)
       const compactRevision = node.store.compactedRevision || -1
       const hashRevision = revision || BigInt(newest)
       return { header: headerOf(node, newest), hash, compactRevision, hashRevision }
