@@ -7,7 +7,7 @@ import { createHmac } from 'node:crypto'
 import { expect, test } from 'vitest'
 import { createAccessKey, listAccessKeys } from '../src/client/admin/access-keys.ts'
 import { createToken } from '../src/client/admin/delegation-tokens.ts'
-import { listUsers, revokeUser } from '../src/client/admin/users.ts'
+import { listUsers, revokeUsers } from '../src/client/admin/users.ts'
 import { KafkaClient } from '../src/client/kafka-client.ts'
 import type { ClientLogin } from '../src/client/login.ts'
 import { Place, requireOffsets } from '../src/client/offsets.ts'
@@ -130,12 +130,12 @@ test.each(['stored', 'jaas', 'oauth'] as const)(
       const all = ALL.filter(kind => kind !== 'session' || user !== 'oauth')
       await scene.createTopic('events')
       const working = await deriveAll(s3, scene, user)
-      expect(await revokeUser(clientOf(scene, 'nobody'), user)).toMatchObject({
+      expect((await revokeUsers(clientOf(scene, 'nobody'), [user])).get(user)).toMatchObject({
         error: 'CLUSTER_AUTHORIZATION_FAILED',
       })
       expect(await working()).toEqual(all)
       const connection = await clientOf(scene, user).toBroker(1)
-      expect(await revokeUser(scene.cluster.client, user)).toBeUndefined()
+      expect(await revokeUsers(scene.cluster.client, [user])).toEqual(new Map())
       await expect(
         connection.request(CreateDelegationToken, { renewers: [], maxLifetimeMs: -1 }),
       ).rejects.toThrow()

@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest'
 import { AUTHORIZER, type Grant, grant } from '../../../test/support/console-users.ts'
 import { QueueScene } from '../../../test/support/queue-scene.ts'
 import { alterConfigs } from '../../client/admin/configs.ts'
-import { deleteUser, revokeUser, setCredential } from '../../client/admin/users.ts'
+import { deleteUser, revokeUsers, setCredential } from '../../client/admin/users.ts'
 import { trimPartitions } from '../../client/topics.ts'
 import { ConfigResource } from '../../cluster/metadata/metadata.ts'
 import { RecordCursor } from '../../protocol/record-cursor.ts'
@@ -280,7 +280,7 @@ test('letters stop when a user whom the cluster does not store is revoked', () =
     await scene.createTopic('dlq.jobs', [[1]], CONSENT)
     await allowAnn(scene, 'WRITE TOPIC dlq.jobs', 'READ TOPIC jobs')
     await configureAsAnn(scene, group)
-    await revokeUser(scene.cluster.client, 'ann')
+    await revokeUsers(scene.cluster.client, ['ann'])
     await scene.produce(1)
     await rejectAll(scene, 0)
     expect(await lettersIn(scene)).toEqual([])

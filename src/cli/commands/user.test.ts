@@ -49,6 +49,33 @@ test('creates, lists and deletes users, who can log in in the meantime', async (
   expect((await as('alice', 'secret', 'topic', 'list')).code).toBe(1)
 })
 
+test.each(['revoke', 'delete'])('a user can %s herself together with others', async verb => {
+  const { broker } = await startLiveBroker({
+    config: {
+      'listener.security.protocol.map': 'PLAINTEXT:SASL_PLAINTEXT',
+      'loggerhead.users': 'ann:secret,bob:secret',
+    },
+  })
+  const env = { LOGGERHEAD_BROKERS: `127.0.0.1:${broker.port}`, LOGGERHEAD_PASSWORD: 'secret' }
+  expect(await runCommand(['user', verb, 'ann', 'bob', '--user', 'ann'], { env })).toMatchObject({
+    code: 0,
+    lines: ['USER  STATUS', 'ann   OK', 'bob   OK'],
+  })
+})
+
+test('revoking ANONYMOUS or a wildcard is refused, because it would end nothing', async () => {
+  const { broker } = await startLiveBroker()
+  const { lines } = await runCommand([
+    'user',
+    'revoke',
+    'ANONYMOUS',
+    'User:*',
+    '-b',
+    `127.0.0.1:${broker.port}`,
+  ])
+  expect(lines.slice(1)).toEqual(Array(2).fill(expect.stringContaining('is not a single user')))
+})
+
 test('a new password is typed twice, or is the first line of the input in UTF-8', async () => {
   const { port } = await startWithLogins()
   const env = { LOGGERHEAD_BROKERS: `127.0.0.1:${port}` }

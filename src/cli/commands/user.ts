@@ -1,7 +1,7 @@
 /** `loggerhead user …`: creates, lists and deletes users who log in with a password, and revokes any user. */
 import type { Command } from 'commander'
 import { NodeRandom } from '../../base/node/node-random.ts'
-import { deleteUser, listUsers, mechanismName, revokeUser, setPassword } from '../../client/admin/users.ts'
+import { deleteUsers, listUsers, mechanismName, revokeUsers, setPassword } from '../../client/admin/users.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import {
@@ -53,7 +53,7 @@ export function register(program: Command, terminal: Terminal): void {
       .command('delete')
       .description('delete users; they also lose their open connections')
       .argument('<names...>', 'the names of the users'),
-    deleteUsers,
+    deleteNamedUsers,
   )
   clusterAction(
     terminal,
@@ -61,7 +61,7 @@ export function register(program: Command, terminal: Terminal): void {
       .command('revoke')
       .description('end the sessions, tokens, access keys and subscriptions of users of any kind')
       .argument('<names...>', 'the names of the users, as in ACLs'),
-    revokeUsers,
+    revokeNamedUsers,
   )
   registerToken(user, terminal)
 }
@@ -96,35 +96,34 @@ async function showUsers(client: KafkaClient, terminal: Terminal, options: Clust
   )
 }
 
-async function deleteUsers(
+async function deleteNamedUsers(
   client: KafkaClient,
   terminal: Terminal,
   names: readonly string[],
   options: ClusterOptions,
 ): Promise<void> {
   const users = new Map((await listUsers(client)).map(user => [user.name, user]))
-  const outcomes = []
-  for (const name of new Set(names)) {
-    const user = users.get(name)
-    const error = user
-      ? await deleteUser(client, user)
-      : new KafkaError(
-          'RESOURCE_NOT_FOUND',
-          'there is no such user: for one of JAAS, OAuth or a certificate, use `user revoke`',
-        )
-    outcomes.push({ name, error })
-  }
+  const distinct = [...new Set(names)]
+  const errors = await deleteUsers(
+    client,
+    distinct.flatMap(name => users.get(name) ?? []),
+  )
+  const unknown = new KafkaError(
+    'RESOURCE_NOT_FOUND',
+    'there is no such user: for one of JAAS, OAuth or a certificate, use `user revoke`',
+  )
+  const outcomes = distinct.map(name => ({ name, error: users.has(name) ? errors.get(name) : unknown }))
   await printOutcomes(terminal, options, outcomes, { kind: 'user', done: 'OK' })
 }
 
-async function revokeUsers(
+async function revokeNamedUsers(
   client: KafkaClient,
   terminal: Terminal,
   names: readonly string[],
   options: ClusterOptions,
 ): Promise<void> {
-  const outcomes = []
-  for (const name of new Set(names.map(principal => principal.replace(/^User:/, ''))))
-    outcomes.push({ name, error: await revokeUser(client, name) })
+  const distinct = [...new Set(names.map(principal => principal.replace(/^User:/, '')))]
+  const errors = await revokeUsers(client, distinct)
+  const outcomes = distinct.map(name => ({ name, error: errors.get(name) }))
   await printOutcomes(terminal, options, outcomes, { kind: 'user', done: 'OK' })
 }

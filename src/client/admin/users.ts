@@ -8,6 +8,8 @@ import { ScramMechanism, saltPassword } from '../../security/credentials.ts'
 import { errorOf, requireSuccess } from '../error-response.ts'
 import type { KafkaClient } from '../kafka-client.ts'
 
+type UserErrors = Map<string, KafkaError>
+
 /** A user, with the numbers of the mechanisms that the user can log in with. */
 export interface User {
   readonly name: string
@@ -36,45 +38,64 @@ export async function setPassword(
 ): Promise<KafkaError | undefined> {
   for (const mechanism of Object.values(ScramMechanism)) {
     const salted = await saltPassword(mechanism, password, random)
-    const error = await alter(client, { deletions: [], upsertions: [{ name, mechanism, ...salted }] })
-    if (error) return error
+    const errors = await alter(client, { deletions: [], upsertions: [{ name, mechanism, ...salted }] })
+    if (errors.has(name)) return errors.get(name)
   }
   return undefined
 }
 
 /** Sets what the broker stores of a password. `keys` are the stored key and the server key. */
-export function setCredential(
+export async function setCredential(
   client: KafkaClient,
   credential: { name: string; mechanism: number; iterations: number; salt: Buffer; keys: Buffer },
 ): Promise<KafkaError | undefined> {
-  return alter(client, { deletions: [], upsertions: [{ ...credential, saltedPassword: Buffer.alloc(0) }] })
+  const upsertions = [{ ...credential, saltedPassword: Buffer.alloc(0) }]
+  return (await alter(client, { deletions: [], upsertions })).get(credential.name)
 }
 
 /** Deletes all passwords of a user, and thereby the user. Returns the error, if any. */
-export async function deleteUser(
-  client: KafkaClient,
-  { name, mechanisms }: User,
-): Promise<KafkaError | undefined> {
-  for (const mechanism of mechanisms) {
-    const error = await alter(client, { deletions: [{ name, mechanism }], upsertions: [] })
-    if (error) return error
+export async function deleteUser(client: KafkaClient, user: User): Promise<KafkaError | undefined> {
+  return (await deleteUsers(client, [user])).get(user.name)
+}
+
+/**
+ * Deletes users, and returns the errors by name. All lose their last password in the last request, because
+ * the client's own user may be among them.
+ */
+export async function deleteUsers(client: KafkaClient, users: readonly User[]): Promise<UserErrors> {
+  const errors: UserErrors = new Map()
+  for (let index = Object.keys(ScramMechanism).length - 1; index >= 0; index--) {
+    const deletions = users
+      .filter(({ name, mechanisms }) => index < mechanisms.length && !errors.has(name))
+      .map(({ name, mechanisms }) => ({ name, mechanism: mechanisms[index]! }))
+    if (deletions.length === 0) continue
+    for (const [name, error] of await alter(client, { deletions, upsertions: [] })) errors.set(name, error)
   }
-  return undefined
+  return errors
 }
 
-/** Ends everything that was derived from the logins of a user of any kind. Returns the error, if any. */
-export function revokeUser(client: KafkaClient, name: string): Promise<KafkaError | undefined> {
-  return alter(client, { deletions: [], upsertions: [], revocations: [{ name }] })
+/**
+ * Ends everything that was derived from the logins of users of any kind, and returns the errors by name. It
+ * takes one request, because the client's own user may be among them.
+ */
+export function revokeUsers(client: KafkaClient, names: readonly string[]): Promise<UserErrors> {
+  return alter(client, { deletions: [], upsertions: [], revocations: names.map(name => ({ name })) })
 }
 
-/** Changes one password, because Kafka refuses requests that change two passwords of a user. */
+/** Kafka refuses a request that changes two passwords of one user. */
 async function alter(
   client: KafkaClient,
   request: EncodableRequestOf<typeof AlterUserScramCredentials>,
-): Promise<KafkaError | undefined> {
+): Promise<UserErrors> {
   const controller = await client.toController()
   const { results } = await controller.request(AlterUserScramCredentials, request)
   // Apache Kafka ignores our own fields.
-  if (!results[0]) return new KafkaError('UNSUPPORTED_VERSION', 'only Loggerhead supports this change')
-  return errorOf(results[0].errorCode, results[0].errorMessage)
+  if (results.length === 0)
+    throw new KafkaError('UNSUPPORTED_VERSION', 'only Loggerhead supports this change')
+  const errors: UserErrors = new Map()
+  for (const { user, errorCode, errorMessage } of results) {
+    const error = errorOf(errorCode, errorMessage)
+    if (error) errors.set(user, error)
+  }
+  return errors
 }

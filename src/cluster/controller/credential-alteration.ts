@@ -88,6 +88,11 @@ export function alterCredentials(
       const before = credentials.revocations.get(user) ?? 0
       if (user === '' || Buffer.byteLength(user) > nameBytes)
         throw new KafkaError('UNACCEPTABLE_CREDENTIAL', `Username must have 1 to ${nameBytes} bytes`)
+      if ((user === 'ANONYMOUS' || user === '*') && !credentials.credentialsOf(user))
+        throw new KafkaError(
+          'UNACCEPTABLE_CREDENTIAL',
+          `${user} is not a single user: name each user, or deny ${user} with an ACL`,
+        )
       if (before === 0 && ++revokedNames > names)
         throw new KafkaError(
           'POLICY_VIOLATION',
