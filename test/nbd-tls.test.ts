@@ -38,7 +38,7 @@ async function dial(address: Address) {
   return { client, secure }
 }
 
-test("nbds:// demands STARTTLS, and the access rules then apply to the certificate's user", async () => {
+test("nbds:// demands STARTTLS, and the access rules then apply to the certificate's user until it is revoked", async () => {
   const extraConfig = {
     ...AUTHORIZER,
     'super.users': 'User:ALICE',
@@ -75,4 +75,14 @@ test("nbds:// demands STARTTLS, and the access rules then apply to the certifica
   await alice.client.go('db/a')
   await alice.client.write(5, Buffer.from('secret'))
   expect(String(await alice.client.read(5, 6))).toBe('secret')
+
+  const changes = [{ type: 'revocations', user: 'ALICE', value: 1 } as const]
+  await served.broker.context.cluster.admin.changeAccess(() => ({ changes, result: undefined }))
+  expect(await outcomeOf(alice.client.read(5, 6))).toMatch(/^EPERM/)
+  await alice.client.closed
+  const again = await dial(address)
+  await again.secure(certificateText('alice.pem'))
+  await again.client.go('db/a')
+  await again.client.write(5, Buffer.from('S'))
+  expect(String(await again.client.read(5, 6))).toBe('Secret')
 })

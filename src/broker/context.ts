@@ -169,7 +169,7 @@ export interface Session {
   readonly clientHost: string
   /** The user whose quotas apply to this client. */
   readonly user: string
-  /** See `UserIdentity`. Missing on a listener without SASL. */
+  /** See `UserIdentity`. Missing if the client has not authenticated. */
   readonly userId?: string | undefined
   /** How clients log in. Missing if the listener has no logins. */
   readonly login?: LoginDialog | undefined

@@ -63,7 +63,7 @@ export function serviceHostOf(
     noteLimit: setting => context.limitHits.note<string>(setting),
     authenticate: (request, via) => authenticateAsListener(request, broker, via ?? port?.name),
     canLogIn: caller => canLogIn(caller, context),
-    userIdOf: user => context.users.idOf(user),
+    userIdOf: (user, source) => context.users.idOf(user, source),
     sessions: sessionsOf(name, broker),
     get needsLogin() {
       return admissionPolicyOf(context).needsLogin

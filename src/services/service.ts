@@ -8,6 +8,7 @@
  * - A service sees the broker only through `ServiceHost`, and imports no other service.
  * - A service uses topics as a Kafka client with its caller's name, so it has no more rights than the caller.
  */
+
 import type { TurnBudget } from '../base/clock.ts'
 import type { HttpRequest, HttpResponse } from '../base/http/http.ts'
 import type { Logger } from '../base/logger.ts'
@@ -35,6 +36,7 @@ import type { ReplicatedLog } from '../cluster/partitions/replicated-log.ts'
 import type { Readiness } from '../cluster/readiness.ts'
 import type { SchemaSource } from '../schemas/format.ts'
 import type { Principal } from '../security/authorizer.ts'
+import type { UserSource } from '../security/credentials.ts'
 import type { BusAccess } from './bus-access.ts'
 import type { Endpoint } from './endpoints.ts'
 import type { ExportAccess } from './export-access.ts'
@@ -201,7 +203,7 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
    */
   canLogIn(caller: Principal & Partial<Caller>): boolean
   /** Returns `Principal.userId`, for a service that has just authenticated a user by its own means. */
-  userIdOf(user: string): string
+  userIdOf(user: string, source?: UserSource): string
   readonly sessions: Sessions
   /** Whether any Kafka listener demands a login, or ACLs are checked. */
   readonly isProtected: boolean

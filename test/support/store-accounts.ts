@@ -63,6 +63,10 @@ export class MemoryAccounts implements Accounts {
     return this.superUsers.has(user)
   }
 
+  revocationsOf(user: string): number {
+    return this.metadata.credentials.revocations.get(user) ?? 0
+  }
+
   idOf(user: string): string | undefined {
     return this.metadata.credentials.idOf(user)
   }

@@ -24,6 +24,7 @@
  *   closed        everything that the connection holds is released, except the requests that still run
  *   #settle       such a request ends. Until then it counts, so that reconnecting cannot pile up work
  */
+
 import { InvariantError } from '../../base/assert.ts'
 import type { BufferPool, BufferRef } from '../../base/buffer-pool.ts'
 import { isError, isPromise } from '../../base/built-ins.ts'
@@ -36,6 +37,7 @@ import type { ReceivedBytes } from '../../base/received-bytes.ts'
 import { clipped } from '../../protocol/errors.ts'
 import { FrameAssembler } from '../../protocol/frame.ts'
 import type { UserIdentity } from '../../security/credentials.ts'
+import type { Login } from '../../security/sasl/mechanism.ts'
 import { ANONYMOUS, type ClientSoftware, type Held, type LoginDialog, type Session } from '../context.ts'
 import type { LoginGate } from '../logins/login-gate.ts'
 import type { EncodedResponse, RequestDispatcher } from '../requests/dispatch.ts'
@@ -164,6 +166,7 @@ export class ClientConnection implements Session, WatchedConnection {
   software: ClientSoftware = UNKNOWN_SOFTWARE
   roundTripMs: number | undefined
   #firstRequestAt: number | undefined
+  #certificateLogin: Login | undefined
 
   constructor(options: ConnectionOptions) {
     const { connection, limits, limitHits } = options
@@ -201,6 +204,12 @@ export class ClientConnection implements Session, WatchedConnection {
     this.#assembler.limit = 'sasl.server.max.receive.size'
     this.#requests.bytesMax = Math.min(limits.loginFrameBytesMax, limits.requestBytesMax)
     options.gate.guard(this)
+  }
+
+  /** Admits the user of a certificate. There is no gate, so the connection itself ends with that user. */
+  admitCertificate(login: Login): void {
+    this.#certificateLogin = login
+    this.admit(login)
   }
 
   /** Notes who has logged in. From now on, requests may be large, and many may wait. */
@@ -417,6 +426,7 @@ export class ClientConnection implements Session, WatchedConnection {
 
   #start(slot: Slot): void {
     try {
+      if (this.#certificateLogin?.isRevoked?.()) throw new Error('the user of the certificate was revoked')
       const answer = this.#options.dispatcher.dispatch(slot.frame, this, slot.ref, slot)
       if (!slot.handler?.keepsFrame) releaseFrame(slot)
       if (isPromise(answer)) {

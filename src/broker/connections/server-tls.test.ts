@@ -9,6 +9,7 @@ import { temporaryFolder } from '../../../test/support/live-broker.ts'
 import { RawClient } from '../../../test/support/raw-client.ts'
 import { createBroker } from '../../index.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { AlterUserScramCredentials } from '../../protocol/messages/alter-user-scram-credentials.ts'
 import { CreateTopics } from '../../protocol/messages/create-topics.ts'
 import { IncrementalAlterConfigs } from '../../protocol/messages/incremental-alter-configs.ts'
 
@@ -47,6 +48,23 @@ test('the name in a client certificate is the user, and a client without one is 
   expect(await createTopic(client)).toBe(ErrorCode.NONE)
   anonymous.close()
   client.close()
+  await broker.close()
+})
+
+test("revoking a certificate's user closes its connections, and it can connect again", async () => {
+  const broker = await open('RULE:^.*CN=(.*?)$/$1/')
+  const dial = () => RawClient.connect(broker.port, '127.0.0.1', { ca, cert: alice, key: alice })
+  const before = await dial()
+  for (const name of ['bob', 'alice'])
+    await before.request(AlterUserScramCredentials, 0, {
+      deletions: [],
+      upsertions: [],
+      revocations: [{ name }],
+    })
+  await expect(createTopic(before)).rejects.toThrow()
+  const after = await dial()
+  expect(await createTopic(after)).toBe(ErrorCode.NONE)
+  after.close()
   await broker.close()
 })
 

@@ -325,7 +325,7 @@ export class Server {
     if (certificateSubject === undefined || protocol !== 'SSL') return
     const tls = this.#options.certificates!.get(name)!
     const user = tls.findUser(certificateSubject)
-    if (user !== undefined) client.user = user
+    if (user !== undefined) client.admitCertificate(this.#options.logins.certificateLoginOf(user))
     else {
       tls.failed(
         client.clientHost,

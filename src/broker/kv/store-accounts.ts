@@ -128,6 +128,10 @@ export class StoreAccounts implements Accounts {
     return this.#superUsers.has(`User:${user}`)
   }
 
+  revocationsOf(user: string): number {
+    return this.#options.cluster.metadata.credentials.revocations.get(user) ?? 0
+  }
+
   idOf(user: string): string | undefined {
     return this.#options.cluster.metadata.credentials.idOf(user)
   }

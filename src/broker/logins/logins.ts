@@ -7,7 +7,7 @@
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import { LoginThrottle } from '../../security/login-throttle.ts'
-import type { SaslMechanism } from '../../security/sasl/mechanism.ts'
+import type { Login, SaslMechanism } from '../../security/sasl/mechanism.ts'
 import type { OAuthBearer } from '../../security/sasl/oauth-bearer.ts'
 import { FailureDelays } from './failure-delays.ts'
 import { LoginGate, type LoginOutcomes, type RefusingDispatcher } from './login-gate.ts'
@@ -51,6 +51,10 @@ export class Logins implements LoginOutcomes {
       outcomes: this,
       throttle: this.#throttle,
     })
+  }
+
+  certificateLoginOf(user: string): Login {
+    return this.#options.users.loginOf(user, 'external')
   }
 
   /** Returns the user whom a bearer token proves to a listener, or undefined if that refuses it. */

@@ -33,6 +33,8 @@ export interface Accounts {
   isSuperUser(user: string): boolean
   /** Returns the id of a user with a password. A later user with the same name has another one. */
   idOf(user: string): string | undefined
+  /** Returns how often an administrator has revoked a name. */
+  revocationsOf(user: string): number
   /** Returns whether a user has the password that a client at an address has sent. */
   hasPassword(user: string, password: string, origin: LoginOrigin): Promise<boolean>
   /** Returns the user whose name and password are in a header `authorization`, if they are right. */

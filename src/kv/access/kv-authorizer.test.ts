@@ -44,3 +44,17 @@ test.each(['has logged out', 'was deleted and created again'])(
     expect(() => rights.requireLogin()).toThrow('permission denied')
   },
 )
+
+test("an open request with a certificate ends with its user's revocation, and a later one works", async () => {
+  const accounts = new MemoryAccounts(new ManualClock())
+  accounts.sharesKeys = true
+  const authorizer = new KvAuthorizer(accounts)
+  const open = () => authorizer.rightsOf(name => (name === CERTIFICATE_SUBJECT ? 'CN=alice' : undefined))
+  const before = await open()
+  accounts.metadata.credentials.replayRevocations('bob', 1)
+  before.requireLogin()
+  accounts.metadata.credentials.replayRevocations('alice', 1)
+  expect(() => before.requireLogin()).toThrow('permission denied')
+  const after = await open()
+  after.requireLogin()
+})

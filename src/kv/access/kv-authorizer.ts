@@ -87,9 +87,14 @@ export class KvAuthorizer {
     const { accounts } = this
     const host = hostOf(headers)
     if (loginOf(headers) === undefined) {
-      const { user, isTrusted } = this.#holderOfCertificate(headers)
+      const { user, principal } = this.#holderOfCertificate(headers)
+      // The store and the Kafka listeners may know the holder by different names. Revoking either counts.
+      const countRevocations = () =>
+        accounts.revocationsOf(user ?? '') + accounts.revocationsOf(principal ?? '')
+      const revocations = countRevocations()
       return new UserRights(user, accounts, this.#keyRights, {
-        isAdmitted: () => isTrusted || accounts.admits(host),
+        isAdmitted: () => principal !== undefined || accounts.admits(host),
+        hasEnded: () => countRevocations() !== revocations,
       })
     }
     const { changes } = accounts
@@ -112,7 +117,7 @@ export class KvAuthorizer {
   /** Returns the rights of a user who has logged in with a password, from an address. */
   rightsOfUser(user: string | undefined, host: string, isLoggedOut?: () => boolean): ClientRights {
     const isAdmitted = () => this.accounts.admits(host, user)
-    return new UserRights(user, this.accounts, this.#keyRights, { isAdmitted, isLoggedOut })
+    return new UserRights(user, this.accounts, this.#keyRights, { isAdmitted, hasEnded: isLoggedOut })
   }
 
   /**
@@ -132,20 +137,20 @@ export class KvAuthorizer {
 
   /**
    * For the Kafka listeners, the whole subject counts. So a mere common name must not stand in for one of
-   * their users: a super user, or somebody with a password, such as `root`. `isTrusted` is whether they
-   * accept the certificate.
+   * their users: a super user, or somebody with a password, such as `root`. `principal` is their user, if
+   * they accept the certificate.
    */
-  #holderOfCertificate(headers: RpcHeaders): { user: string | undefined; isTrusted: boolean } {
+  #holderOfCertificate(headers: RpcHeaders): { user: string | undefined; principal: string | undefined } {
     const { accounts } = this
     const subject = headers(CERTIFICATE_SUBJECT)
     const principal = accounts.userOfCertificate(subject, hostOf(headers))
     const isTrusted = principal !== undefined
     const name = commonNameOf(subject)
     if (name === undefined || (isTrusted && accounts.isSuperUser(principal)))
-      return { user: principal, isTrusted }
+      return { user: principal, principal }
     const isGuarded = accounts.protectsUsers || !accounts.admits(hostOf(headers))
     const isTaken = accounts.isSuperUser(name) || (isGuarded && accounts.idOf(name) !== undefined)
-    return { user: isTaken ? principal : name, isTrusted }
+    return { user: isTaken ? principal : name, principal }
   }
 }
 
@@ -155,7 +160,7 @@ const hostOf = (headers: RpcHeaders) => headers(CLIENT_HOST) ?? ''
 interface LoginState {
   /** Returns whether the Kafka listeners would let the client in. */
   readonly isAdmitted: () => boolean
-  readonly isLoggedOut?: (() => boolean) | undefined
+  readonly hasEnded?: (() => boolean) | undefined
 }
 
 class UserRights implements ClientRights {
@@ -215,10 +220,8 @@ class UserRights implements ClientRights {
   }
 
   get #hasEnded(): boolean {
-    return (
-      this.#userId !== undefined &&
-      (this.#accounts.idOf(this.user!) !== this.#userId || this.#login.isLoggedOut?.() === true)
-    )
+    if (this.#login.hasEnded?.()) return true
+    return this.#userId !== undefined && this.#accounts.idOf(this.user!) !== this.#userId
   }
 
   #require(kind: 'read' | 'write', key: Buffer, rangeEnd: Buffer): void {

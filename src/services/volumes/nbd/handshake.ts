@@ -165,8 +165,9 @@ export class Handshake {
       throw new Refusal('ERR_POLICY', 'this port has no TLS: put nbds:// into loggerhead.volumes.listeners')
     if (!this.#needsTls) throw new Refusal('ERR_INVALID', 'the connection has TLS already')
     parse(data, () => {})
-    const user = await this.#inTime(session.client.startTls(this.#encode(Reply.ACK, [])))
-    if (user) session.principal = user
+    const principal = await this.#inTime(session.client.startTls(this.#encode(Reply.ACK, [])))
+    if (principal)
+      session.principal = { ...principal, userId: session.host.userIdOf(principal.user, 'external') }
     this.#needsTls = false
   }
 
