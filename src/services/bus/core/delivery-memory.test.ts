@@ -14,6 +14,8 @@ const PROXY = { 'content-type': 'application/vnd.kafka.v2+json' }
 const settings = { 'loggerhead.events.delivery.memory.bytes': 1 << 20 }
 /** The limit has room for three values, and one more may be on its way. */
 const VALUES_MAX = 4
+/** More than a client takes in without reading. */
+const STALLING_VALUES = 5
 
 setFlagsFromString('--expose-gc')
 const collectGarbage = runInNewContext('gc')
@@ -129,12 +131,13 @@ test('a queue keeps large records compressed until it sends them, and the wait c
   PushScene.play(
     async scene => {
       const { bus, cluster } = scene
-      const countCopies = await produce(scene, 2)
-      const demand = { topics: ['orders'], from: 'earliest', max: 2 }
+      const countCopies = await produce(scene, STALLING_VALUES)
+      const demand = { topics: ['orders'], from: 'earliest', max: STALLING_VALUES }
       const unread = await Promise.all(
         READERS.map(name => bus.open(`POST /events/v1/queues/${name}/receive`, demand)),
       )
       await cluster.pause(8_000)
+      expect(await leasedBytes(scene)).toBeGreaterThan(0)
       expect(await countCopies()).toBeLessThanOrEqual(VALUES_MAX)
       expect(await leasedBytes(scene)).toBeLessThanOrEqual(VALUES_MAX * VALUE.length)
       for (const { body } of await Promise.all(unread.map(exchange => exchange.whole()))) {
@@ -149,7 +152,7 @@ test('a queue keeps large records compressed until it sends them, and the wait c
 test('streams that catch up and are not read share a bound', () =>
   PushScene.play(
     async scene => {
-      const countCopies = await produce(scene, 3)
+      const countCopies = await produce(scene, STALLING_VALUES)
       for (const _ of READERS) await scene.bus.open('GET /events/v1/topics/orders/stream?from=earliest')
       await scene.cluster.pause(2_000)
       expect(await countCopies()).toBeLessThanOrEqual(VALUES_MAX)
