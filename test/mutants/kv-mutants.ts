@@ -9,9 +9,9 @@ export const kvMutants: readonly Mutant[] = [
   },
   {
     breaks: 'a read relies on a question that was asked before it',
-    file: 'src/kv/region/reads.ts',
-    text: '    this.#next = undefined\n    const running = this.#ask()\n    this.#running = running.catch(() => {})\n    return running\n',
-    instead: '    const answer = await this.#ask()\n    this.#next = undefined\n    return answer\n',
+    file: 'src/base/coalesced.ts',
+    text: '    next = undefined\n    const result = work()\n    running = result.catch(() => {})\n',
+    instead: '    const result = await work()\n    next = undefined\n',
   },
   {
     breaks: 'a replica that has its state from a checkpoint carries out a repeated write again',

@@ -187,6 +187,7 @@ const testsByFolder = {
   'src/cluster/repair/lost-replicas.ts': ['src/cluster/repair/lost-replicas.test.ts'],
   'src/cluster/repair/metadata-repair.ts': ['src/cluster/repair/lost-replicas.test.ts'],
   'src/cluster/membership/rollbacks.ts': ['src/cluster/repair/lost-replicas.test.ts'],
+  'src/base/coalesced.ts': ['src/base/coalesced.test.ts', 'src/kv/region/reads.test.ts'],
   'src/base/objects/': ['src/base/objects'],
   'src/cluster/readiness.ts': ['src/cluster/readiness.test.ts'],
   'src/cluster/links/peer-admission.ts': ['src/cluster/membership/cluster-uuid.test.ts'],
