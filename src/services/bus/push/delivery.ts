@@ -205,7 +205,7 @@ export class Delivery {
         this.#effects.bury(task)
       } else {
         // Up to a fifth is added, so that events which have failed together do not come back together.
-        const waitMs = task.isHurried ? 0 : pauseMs + this.#random.below(pauseMs / 5)
+        const waitMs = task.isHurried ? 0 : pauseMs + this.#random.below(Math.ceil(pauseMs / 5))
         task.dueAt = now + Math.max(askedMs, waitMs)
         this.#save(task)
       }
