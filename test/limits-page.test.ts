@@ -179,6 +179,10 @@ test('fixed limits have the values of the source', () => {
       'src/kv/machine/repeated-reads.ts',
       'REPEATED_BYTES_MAX = 64 << 20',
     ],
+    'snapshots of the key-value store that are sent at a time': [
+      'src/services/etcd/grpc/snapshot-service.ts',
+      'SNAPSHOTS_MAX = 4',
+    ],
     'filters of one watch': ['src/services/etcd/grpc/watch-service.ts', 'FILTERS_MAX = 100'],
     'records of all produce requests to the REST Proxy that are under way': [
       'src/services/bus/proxy/produce-memory.ts',

@@ -1,4 +1,5 @@
 /** The part of etcd's service `Maintenance` that copies the whole store. */
+import { Semaphore } from '../../../base/semaphore.ts'
 import { STORAGE_VERSION } from '../../../kv/backup/snapshot-writer.ts'
 import { sendSnapshot } from '../../../kv/backup/store-moment.ts'
 import { ResponseHeader } from '../../../kv/messages.ts'
@@ -15,17 +16,24 @@ const SnapshotResponse = {
   version: string(4),
 }
 
+/** Each snapshot scans the whole store twice, and holds megabytes meanwhile. Further ones wait. */
+const SNAPSHOTS_MAX = 4
+
 export function snapshotMethods(node: StoreNode): EtcdMethods {
+  const snapshots = new Semaphore(SNAPSHOTS_MAX)
   return {
     /**
      * Sends the state that this broker has, as etcd does: also without a majority of the cluster. The last
      * response is the SHA-256 of all others.
      */
     Snapshot: serverStreaming({}, SnapshotResponse, (_, { send, signal }) =>
-      sendSnapshot(node.store, {
-        term: node.term,
-        signal,
-        send: (blob, remainingBytes) => send({ remainingBytes, blob, version: STORAGE_VERSION }),
+      snapshots.run(async () => {
+        if (signal.aborted) return
+        await sendSnapshot(node.store, {
+          term: node.term,
+          signal,
+          send: (blob, remainingBytes) => send({ remainingBytes, blob, version: STORAGE_VERSION }),
+        })
       }),
     ),
   }
