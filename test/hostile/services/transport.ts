@@ -39,12 +39,21 @@ export function overHttp(port: number, message: HttpMessage, mayUseHttp2 = true)
       socket.write(body)
       socket.once('data', response => {
         const text = response.toString('latin1', 0, 700)
-        if (text.startsWith('HTTP/1.1 500')) reject(new Error(`status 500: ${text.split('\r\n\r\n')[1]}`))
+        if (text.startsWith('HTTP/1.1 500') && !isErrorOfEtcd(url, text))
+          reject(new Error(`status 500: ${text.split('\r\n\r\n')[1]}`))
         if (reads) return void socket.on('data', () => socket.bytesRead > READ_BYTES_MAX && socket.destroy())
         socket.pause()
         resolve()
       })
     })
+}
+
+/** As in etcd, the refusals of locks and elections have gRPC's status Unknown, and so status 500. */
+function isErrorOfEtcd(url: string, response: string): boolean {
+  return (
+    /^\/v3\/(lock|election)\//.test(url) &&
+    /"code":2,"message":"(etcdserver: |election: |mutex: |\\"leader\\")/.test(response)
+  )
 }
 
 export function overHttp2(port: number, { method, url, headers, body }: HttpMessage): Send {
