@@ -12,15 +12,15 @@ import { SaslHandshake } from '../../../src/protocol/messages/sasl-handshake.ts'
 import { CLUSTER_NAME, Operation, ResourceType } from '../../../src/security/acl.ts'
 import { certificateText } from '../../support/certificates.ts'
 import { RawClient } from '../../support/raw-client.ts'
+import { unsignedJwt } from '../../support/users.ts'
 import type { HostileRequest, HostileSuite } from '../suite.ts'
 import { ConnectionPool } from './connection-pool.ts'
 import { createLargeState } from './large-state.ts'
 import { type HostileFrames, hostileFramesOf } from './variations.ts'
 
-const PASSWORD = 'hostile-password'
 const HOUR_MS = '3600000'
 
-const JAAS = `org.apache.kafka.common.security.plain.PlainLoginModule required user_allowed="${PASSWORD}" user_denied="${PASSWORD}";`
+const MECHANISMS = ['OAUTHBEARER', 'PLAIN', 'SCRAM-SHA-256']
 const TLS_SETTINGS = {
   'ssl.keystore.key': certificateText('server.pem'),
   'ssl.keystore.certificate.chain': certificateText('server.pem'),
@@ -29,7 +29,9 @@ const TLS_SETTINGS = {
 const SETTINGS = {
   'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
   'super.users': 'User:ANONYMOUS',
-  'sasl.enabled.mechanisms': 'PLAIN',
+  // Users log in with unsigned tokens, because hashing 500 passwords takes longer than most floods.
+  'sasl.enabled.mechanisms': MECHANISMS.join(),
+  'loggerhead.oauthbearer.unsigned': 'true',
   'delegation.token.secret.key': 'a-secret-for-hostile-requests',
   // The members of the large groups send no further heartbeats.
   ...Object.fromEntries(
@@ -81,11 +83,7 @@ export const kafkaSuites = [
 
 function suiteOf(name: string, { user, wanted, stateSize, nodes, usesTls = false }: Scene): HostileSuite {
   const protocol = usesTls ? 'SASL_SSL' : 'SASL_PLAINTEXT'
-  const settings = {
-    ...SETTINGS,
-    ...(usesTls && TLS_SETTINGS),
-    [`listener.name.${protocol.toLowerCase()}.plain.sasl.jaas.config`]: JAAS,
-  }
+  const settings = { ...SETTINGS, ...(usesTls && TLS_SETTINGS) }
   const ports: number[] = []
   return {
     name,
@@ -97,13 +95,10 @@ function suiteOf(name: string, { user, wanted, stateSize, nodes, usesTls = false
     async generate(broker) {
       const clients = await Promise.all(broker.nodes.map(({ port }) => RawClient.connect(port)))
       const topicIds = await createLargeState(clients, stateSize)
-      const login = loginOf(user ?? '')
-      const poolsAfter = (steps: number) =>
-        broker.nodes.map(
-          ({ pid }, index) =>
-            new ConnectionPool({ port: ports[index]!, pid, usesTls }, login.slice(0, steps)),
-        )
-      const [usual, afterHandshake] = [poolsAfter(user ? 2 : 0), poolsAfter(1)]
+      const poolsAfter = (login: Buffer[]) =>
+        broker.nodes.map(({ pid }, index) => new ConnectionPool({ port: ports[index]!, pid, usesTls }, login))
+      const usual = poolsAfter(user ? loginOf(user) : [])
+      const afterHandshake = MECHANISMS.flatMap(mechanism => poolsAfter([handshakeOf(mechanism)]))
       let built: { form: HostileFrames; frames: Buffer[] } | undefined
       let mayHaveBegunLogin = false
       const requestOf = (form: HostileFrames): HostileRequest => {
@@ -161,10 +156,16 @@ function allowEverything(client: RawClient) {
   return client.request(CreateAcls, 3, { creations })
 }
 
+const HEADER = { correlationId: 0, clientId: 'hostile' }
+
+function handshakeOf(mechanism: string): Buffer {
+  return Buffer.concat(encodeRequest(SaslHandshake, 1, HEADER, { mechanism }))
+}
+
 function loginOf(user: string): Buffer[] {
-  const header = { correlationId: 0, clientId: 'hostile' }
+  const authBytes = Buffer.from(`n,,\x01auth=Bearer ${unsignedJwt(user)}\x01\x01`)
   return [
-    encodeRequest(SaslHandshake, 1, header, { mechanism: 'PLAIN' }),
-    encodeRequest(SaslAuthenticate, 2, header, { authBytes: Buffer.from(`\0${user}\0${PASSWORD}`) }),
-  ].map(parts => Buffer.concat(parts))
+    handshakeOf('OAUTHBEARER'),
+    Buffer.concat(encodeRequest(SaslAuthenticate, 2, HEADER, { authBytes })),
+  ]
 }
