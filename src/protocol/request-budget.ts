@@ -30,6 +30,11 @@ export class RequestBudget {
     this.#limits = limits
   }
 
+  /** The memory of the response, as far as it was counted. */
+  get responseBytes(): number {
+    return this.#responseBytes
+  }
+
   /** Call this between the steps of long work, and await the result. */
   pause(): Promise<void> | undefined {
     return this.#limits.pause()

@@ -8,7 +8,6 @@ import { decodeLeading, encode } from '../../protocol/codec.ts'
 import { ErrorCode, type KafkaError } from '../../protocol/errors.ts'
 import { encodeResponse } from '../../protocol/header.ts'
 import { RESPONSE_LIMITS, Reader } from '../../protocol/reader.ts'
-import type { RequestBudget } from '../../protocol/request-budget.ts'
 import type { AnyApi, AnyField, Api, Decoded, Encodable, Fields } from '../../protocol/schema.ts'
 import { Writer } from '../../protocol/writer.ts'
 import {
@@ -21,7 +20,7 @@ import {
 import { hasRules } from './access.ts'
 import { authorize } from './authorize.ts'
 import { forward, serveConfirmed } from './forward.ts'
-import { MeteredRequest } from './metered-request.ts'
+import { budgetOf, MeteredRequest } from './metered-request.ts'
 import { validateStrings } from './oversized-strings.ts'
 import { refuseAll, shapeOf } from './refuse-all.ts'
 import { ENTRY_BYTES } from './request-resources.ts'
@@ -158,7 +157,7 @@ function serveDecoded<Request extends Fields, Response extends Fields>(
 ): Buffer[] | null | Promise<Buffer[] | null> {
   if (context.broker.throttle.countsTime) return serveTimed(api, parts, request, context)
   const answer = answerTo(api, parts, request, context)
-  if (context.budget) return respondAfterPause(api, answer, context, context.budget)
+  if (context.budget) return respondAfterPause(api, answer, context, parts.kind === 'query')
   if (isPromise(answer)) return answer.then(response => response && respond(api, response, context))
   return answer && respond(api, answer, context)
 }
@@ -168,10 +167,12 @@ async function respondAfterPause<Request extends Fields, Response extends Fields
   api: Api<Request, Response>,
   answer: Served<Response>,
   context: RequestContext,
-  budget: RequestBudget,
+  isQuery: boolean,
 ): Promise<Buffer[] | null> {
   const response = await answer
-  await budget.pause()
+  const budget = budgetOf(context)
+  // A listing that was not counted must not stay on the heap while it waits behind hundreds like it.
+  if (!isQuery || budget.responseBytes > 0) await budget.pause()
   return response && respond(api, response, context)
 }
 
