@@ -358,6 +358,18 @@ describe('a client is not read', () => {
     expect([memory.bytes, memory.large.isExhausted]).toEqual([0, false])
   })
 
+  test('for a few seconds behind 50 clients that stall, and not for three seconds behind each', async () => {
+    const frame = produce(1, 90_000)
+    const clients = Array.from({ length: 51 }, () => open({ receiveMs: 600_000, idleMs: 600_000 }))
+    for (const { client } of clients) client.receive(frame.subarray(0, 60_000))
+    const { peer, client } = clients.at(-1)!
+    let seconds = 0
+    for (; peer.isPaused; seconds++) await clock.advance(1_000)
+    expect(seconds).toBeLessThan(10)
+    client.receive(frame.subarray(60_000))
+    await peer.answers(1)
+  })
+
   test('unless it sends small requests, while large ones fill the memory', async () => {
     memory = new RequestMemory(134_000)
     const frame = produce(1, 90_000)

@@ -584,6 +584,7 @@ export class ClientConnection implements Session, WatchedConnection {
 
   closeFor(reason: CloseReason): void {
     this.#options.counters[reason]++
+    if (reason === 'slowRequests') this.#requests.onStalled()
     this.destroy()
   }
 

@@ -179,6 +179,10 @@ export class ConnectionRequests {
     this.#options.memory.large.hasFinished(this)
   }
 
+  onStalled(): void {
+    this.#options.memory.large.onStalled(this)
+  }
+
   /**
    * Stops counting the unfinished request of a closed connection. The caller must already have called
    * `remove` for each complete request.

@@ -7,6 +7,10 @@
  * Unfinished requests alone could fill the memory, and then none of them could ever be completed. So one
  * connection at a time may complete its request even if the memory is full. That stops if complete requests
  * pile up, because they wait to be served. Requests of an ordinary size may go on longer than huge ones.
+ *
+ * A client that stalls in its turn costs the others some seconds, and hundreds of such clients would cost
+ * them many minutes. So after the first stall, many requests of an ordinary size may be completed at the same
+ * time.
  */
 
 /** The broker reads from the connections again when usage has fallen to this fraction of the limit. */
@@ -15,6 +19,8 @@ const RESUME_RATIO = 0.75
 const ORDINARY_BYTES_MAX = 2 << 20
 /** Ordinary requests are completed until the complete ones take this multiple of the limit. */
 const OVERDRAFT = 6
+/** After a stall, the requests that are completed at the same time may declare this multiple of the limit. */
+const PARALLEL_OVERDRAFT = 3
 
 /** Counts the memory of requests. There is one instance for small requests, and one for large ones. */
 export class MemoryBudget {
@@ -28,6 +34,11 @@ export class MemoryBudget {
   #waiters = new Set<() => void>()
   /** The connection that may complete its request although the memory is full. */
   #finisher: object | undefined
+  /** Whether a finisher has stalled since the memory became full. */
+  #hasStalled = false
+  /** The further finishers after a stall, with the sizes of their requests. */
+  readonly #parallel = new Map<object, number>()
+  #parallelBytes = 0
 
   constructor(bytesMax: number) {
     this.bytesMax = bytesMax
@@ -55,7 +66,7 @@ export class MemoryBudget {
     const wasPiledUp = this.#completeBytes > this.bytesMax
     this.#completeBytes -= bytes
     this.give(bytes)
-    if (wasPiledUp && !this.#finisher && this.hasWaiters) this.#wake()
+    if (wasPiledUp && (!this.#finisher || this.#hasStalled) && this.hasWaiters) this.#wake()
   }
 
   take(bytes: number): void {
@@ -73,22 +84,34 @@ export class MemoryBudget {
     this.#bytes -= bytes
     if (!this.#isExhausted || this.#bytes > this.bytesMax * RESUME_RATIO) return
     this.#isExhausted = false
+    this.#hasStalled = false
     this.#wake()
   }
 
   /**
-   * Returns whether a connection may complete its request although the memory is full. Only one connection at
-   * a time has this right. The first connection for which this method is called gets the right, and keeps it
-   * until `hasFinished` is called for the same connection.
+   * Returns whether a connection may complete its request although the memory is full. It keeps this right
+   * until `hasFinished` is called for it.
    */
   mayFinish(connection: object, requestBytes = 0): boolean {
-    const completeBytesMax = this.bytesMax * (requestBytes <= ORDINARY_BYTES_MAX ? OVERDRAFT : 1)
-    if (this.#completeBytes <= completeBytesMax) this.#finisher ??= connection
-    return this.#finisher === connection
+    if (this.isFinisher(connection)) return true
+    const isOrdinary = requestBytes <= ORDINARY_BYTES_MAX
+    if (this.#completeBytes > this.bytesMax * (isOrdinary ? OVERDRAFT : 1)) return false
+    this.#finisher ??= connection
+    if (this.#finisher === connection) return true
+    if (!this.#hasStalled || !isOrdinary || this.#parallelBytes >= this.bytesMax * PARALLEL_OVERDRAFT)
+      return false
+    this.#parallel.set(connection, requestBytes)
+    this.#parallelBytes += requestBytes
+    return true
   }
 
   isFinisher(connection: object): boolean {
-    return this.#finisher === connection
+    return this.#finisher === connection || (this.#parallel.size > 0 && this.#parallel.has(connection))
+  }
+
+  /** Called before a connection is closed because its request arrives too slowly. */
+  onStalled(connection: object): void {
+    if (this.#isExhausted && this.isFinisher(connection)) this.#hasStalled = true
   }
 
   /**
@@ -97,8 +120,10 @@ export class MemoryBudget {
    * is throttled, or is closed.
    */
   hasFinished(connection: object): void {
-    if (this.#finisher !== connection) return
-    this.#finisher = undefined
+    if (!this.isFinisher(connection)) return
+    if (this.#finisher === connection) this.#finisher = undefined
+    this.#parallelBytes -= this.#parallel.get(connection) ?? 0
+    this.#parallel.delete(connection)
     if (this.#isExhausted) this.#wake()
   }
 
