@@ -104,3 +104,8 @@ test('the escapes of all strings in a value have one limit', () => {
   expect(parseJson(strings(2_100))).toHaveLength(2_100)
   expect(() => parseJson(strings(2_300))).toThrow('more than 1100000 escapes')
 })
+
+test('the members of each object can be limited', () => {
+  expect(parseJson('[{"a":1},{"b":2}]', { membersMax: 1 })).toHaveLength(2)
+  expect(() => parseJson('{"a":1,"b":2}', { membersMax: 1 })).toThrow('more than 1 members')
+})

@@ -27,6 +27,8 @@ export interface JsonOptions {
   readonly valuesMax?: number
   /** The default is 1,000. */
   readonly depthMax?: number
+  /** The members of one object. By default, only `valuesMax` limits them. */
+  readonly membersMax?: number
   /** Whether comments as in JavaScript count as white space. Avro's schemas may have them. */
   readonly allowsComments?: boolean
   /** Whether an object may have a key twice. The last value then counts, in the place of the first. */
@@ -90,7 +92,13 @@ export class JsonParser {
 
   constructor(text: string, options?: JsonOptions) {
     this.#text = text
-    const defaults = { valuesMax: 100_000, depthMax: 1_000, allowsComments: false, allowsDuplicates: false }
+    const defaults = {
+      valuesMax: 100_000,
+      depthMax: 1_000,
+      membersMax: Infinity,
+      allowsComments: false,
+      allowsDuplicates: false,
+    }
     this.#options = { ...defaults, ...options }
   }
 
@@ -178,7 +186,8 @@ export class JsonParser {
       const name = this.#name()
       if (!this.#options.allowsDuplicates && members.has(name))
         throw new JsonError(`duplicate field ${JSON.stringify(name)}`)
-      members.set(name, this.#value(depth + 1))
+      if (members.set(name, this.#value(depth + 1)).size > this.#options.membersMax)
+        throw new JsonError(`an object has more than ${this.#options.membersMax} members`)
     } while (this.#skip(','))
     if (!this.#skip('}')) this.#fail('after object key:value pair')
     return members

@@ -132,11 +132,15 @@ export async function answerGateway(
  * the memory of its text. So this one does neither, and nor does `nextMessage`.
  */
 function callWith(text: string, method: Exclude<EtcdMethod, Streaming>, request: HttpRequest<Buffer>) {
-  const message =
-    nextMessage(new JsonParser(text), method.request) ?? messageFromJson(method.request, new Map())
+  const message = nextMessage(parserOf(text), method.request) ?? messageFromJson(method.request, new Map())
   return 'wait' in method
     ? method.wait(message, request.signal, request.header)
     : method.unary(message, request.header, callerOf(request))
+}
+
+/** No message has twenty fields, and one huge object is the slowest input for the parser. */
+function parserOf(text: string): JsonParser {
+  return new JsonParser(text, { membersMax: 1_000 })
 }
 
 function nextMessage(parser: JsonParser, fields: ProtobufFields) {
@@ -198,7 +202,7 @@ async function answerStream(
 }
 
 function* messagesOf({ request }: Streaming, text: string): Iterable<ReturnType<typeof messageFromJson>> {
-  const parser = new JsonParser(text)
+  const parser = parserOf(text)
   for (let message = nextMessage(parser, request); message; message = nextMessage(parser, request))
     yield message
 }
