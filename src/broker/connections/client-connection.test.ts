@@ -136,8 +136,7 @@ describe('requests', () => {
     client.receive(Buffer.concat([produce(1), produce(2), produce(3)]))
     client.disconnected()
     expect(desk.begun).toEqual([])
-    await clock.settle()
-    expect([desk.begun, closedTimes(), memory.bytes]).toEqual([[1, 2, 3], 1, 0])
+    await expect.poll(() => [desk.begun, closedTimes(), memory.bytes]).toEqual([[1, 2, 3], 1, 0])
   })
 
   test('that still run count towards the limits after their client has left', async () => {

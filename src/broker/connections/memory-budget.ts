@@ -9,8 +9,7 @@
  * pile up, because they wait to be served. Requests of an ordinary size may go on longer than huge ones.
  *
  * A client that stalls in its turn costs the others some seconds, and hundreds of such clients would cost
- * them many minutes. So after the first stall, many requests of an ordinary size may be completed at the same
- * time.
+ * them many minutes. So after the first stall, many requests may be completed at the same time.
  */
 
 /** The broker reads from the connections again when usage has fallen to this fraction of the limit. */
@@ -19,7 +18,10 @@ const RESUME_RATIO = 0.75
 const ORDINARY_BYTES_MAX = 2 << 20
 /** Ordinary requests are completed until the complete ones take this multiple of the limit. */
 const OVERDRAFT = 6
-/** After a stall, the requests that are completed at the same time may declare this multiple of the limit. */
+/**
+ * After a stall, the requests that are completed at the same time may declare this multiple of the limit.
+ * Its last part is reserved for ordinary requests.
+ */
 const PARALLEL_OVERDRAFT = 3
 
 /** Counts the memory of requests. There is one instance for small requests, and one for large ones. */
@@ -98,8 +100,8 @@ export class MemoryBudget {
     if (this.#completeBytes > this.bytesMax * (isOrdinary ? OVERDRAFT : 1)) return false
     this.#finisher ??= connection
     if (this.#finisher === connection) return true
-    if (!this.#hasStalled || !isOrdinary || this.#parallelBytes >= this.bytesMax * PARALLEL_OVERDRAFT)
-      return false
+    const parallelBytesMax = this.bytesMax * (isOrdinary ? PARALLEL_OVERDRAFT : PARALLEL_OVERDRAFT - 1)
+    if (!this.#hasStalled || this.#parallelBytes + requestBytes > parallelBytesMax) return false
     this.#parallel.set(connection, requestBytes)
     this.#parallelBytes += requestBytes
     return true

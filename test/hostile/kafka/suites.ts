@@ -9,6 +9,7 @@ import { encodeRequest } from '../../../src/protocol/header.ts'
 import { CreateAcls } from '../../../src/protocol/messages/create-acls.ts'
 import { SaslAuthenticate } from '../../../src/protocol/messages/sasl-authenticate.ts'
 import { SaslHandshake } from '../../../src/protocol/messages/sasl-handshake.ts'
+import { SyncGroup } from '../../../src/protocol/messages/sync-group.ts'
 import { CLUSTER_NAME, Operation, ResourceType } from '../../../src/security/acl.ts'
 import { certificateText } from '../../support/certificates.ts'
 import { RawClient } from '../../support/raw-client.ts'
@@ -112,7 +113,7 @@ function suiteOf(name: string, { user, wanted, stateSize, nodes, usesTls = false
             // A login that has begun changes what a connection may send next.
             if (mayHaveBegunLogin) for (const pool of pools) pool.closeIdle()
             mayHaveBegunLogin = !user || form.name.startsWith('Sasl')
-            await allowEverything(clients[0]!)
+            await Promise.all([allowEverything(clients[0]!), ...clients.map(sendLargeRequest)])
           },
           whenSent: async () => void (await Promise.all(pools.map(pool => pool.flush()))),
           // The first copy sends all sizes to all nodes, and each further one the next of these.
@@ -141,6 +142,21 @@ function orderedForms(topicIds: readonly string[]): HostileFrames[] {
     .filter(({ name }) => name.endsWith('everything'))
     .map(form => ({ ...form, name: `${form.name} after the writes` }))
   return [queries, writes, again, ...deletions].flat()
+}
+
+const LARGE_ASSIGNMENT = { memberId: '', assignment: Buffer.alloc(3 << 20) }
+
+/**
+ * Waits behind the unfinished requests of the last flood. The kernel drops some of its resets, and the broker
+ * takes seconds to give up on those connections.
+ */
+function sendLargeRequest(client: RawClient) {
+  return client.request(SyncGroup, 3, {
+    groupId: '',
+    generationId: 1,
+    memberId: '',
+    assignments: [LARGE_ASSIGNMENT],
+  })
 }
 
 function allowEverything(client: RawClient) {
