@@ -229,7 +229,16 @@ test.each([
           resources,
           validateOnly: false,
         })
-        expect(responses[0]!.errorCode).toBe(ErrorCode.NONE)
+        expect(responses[0]!.errorCode).toBe(ErrorCode.INVALID_CONFIG)
+        // An earlier build has stored such changes.
+        const { admin } = [...cluster.brokers.values()].find(({ context }) => context.cluster.isController)!
+          .context.cluster
+        await admin.alterConfigs(
+          ConfigResource.TOPIC,
+          TOPIC,
+          present => new Map(present).set('cleanup.policy', other),
+          false,
+        )
         for (const key of ['a', 'a', 'b']) {
           await machine.log.append([{ key: Buffer.from(key), value: Buffer.of(1) }])
           await cluster.pause(20_000)

@@ -151,8 +151,18 @@ describe('on one broker', () => {
   test('only the share coordinator deletes records of its topic, and so frees the disk', () =>
     QueueScene.play({}, async scene => {
       const { sharing, cluster } = scene.leader.context
-      const configs = { 'segment.bytes': 1 << 20, 'retention.ms': 1, 'cleanup.policy': 'compact,delete' }
-      await scene.configure(configs, ConfigResource.TOPIC, SHARE_STATE_TOPIC)
+      // An earlier build has stored such settings.
+      const configs = Object.entries({
+        'segment.bytes': '1048576',
+        'retention.ms': '1',
+        'cleanup.policy': 'compact,delete',
+      })
+      await cluster.admin.alterConfigs(
+        ConfigResource.TOPIC,
+        SHARE_STATE_TOPIC,
+        present => new Map([...present, ...configs]),
+        false,
+      )
       const key = (i: number) => ({ groupId: `${i}`.padEnd(100), topicId: scene.topicId, partition: 0 })
       for (let stateEpoch = 1; stateEpoch <= 21; stateEpoch++) {
         const start = { stateEpoch, startOffset: 0 }
