@@ -359,13 +359,14 @@ export const PROBES: Record<(typeof STATE_KINDS)[number]['name'], Probe> = {
     sources: ['service volumes', 'service files'],
     async create(scene) {
       const url = scene.broker.httpUrl
-      await send(scene, 'PUT', `${url}/volumes/one`, { size: 512 })
+      const rules = [{ range: '127.0.0.0/8' }, { range: '::1' }]
+      await send(scene, 'PUT', `${url}/volumes/one`, { size: 512, rules })
       await withVolume(scene, 'one/host', async volume => {
         await volume.write(0, Buffer.from('old'))
         await send(scene, 'POST', `${url}/volumes/one/snapshot`, { name: 'monday' })
         await volume.write(0, Buffer.from('new'))
       })
-      await send(scene, 'PUT', `${url}/files/one`, {})
+      await send(scene, 'PUT', `${url}/files/one`, { rules })
       await withFiles(scene, async files => {
         const handle = await files.create(await files.mount('/one'), 'letter')
         await files.call('WRITE', {
