@@ -6,6 +6,8 @@
 import { connect, type Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
 
+const PIECE_BYTES = 1 << 20
+
 export interface PoolTarget {
   readonly port: number
   /** The broker's process. */
@@ -32,7 +34,7 @@ export class ConnectionPool {
       const write = (socket: Socket) => {
         const reset = () => this.#close(socket)
         signal.addEventListener('abort', reset)
-        socket.once('close', resolve).write(frame)
+        writeInPieces(socket.once('close', resolve), frame)
         socket.once('data', (chunk: Buffer) => {
           resolve()
           if (chunk.length < 4 || chunk.length < 4 + chunk.readInt32BE(0)) return void socket.pause()
@@ -79,4 +81,11 @@ export class ConnectionPool {
       socket.on(usesTls ? 'secureConnect' : 'connect', sendNext).on('close', fail)
     })
   }
+}
+
+/** TLS would encrypt a whole frame at once, and 500 copies of the largest have 45 GB. */
+function writeInPieces(socket: Socket, bytes: Buffer): void {
+  socket.write(bytes.subarray(0, PIECE_BYTES), error => {
+    if (!error && bytes.length > PIECE_BYTES) writeInPieces(socket, bytes.subarray(PIECE_BYTES))
+  })
 }
