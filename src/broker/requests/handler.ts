@@ -5,7 +5,7 @@
 
 import { isPromise } from '../../base/built-ins.ts'
 import { decodeLeading, encode } from '../../protocol/codec.ts'
-import { ErrorCode, type KafkaError } from '../../protocol/errors.ts'
+import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import { encodeResponse } from '../../protocol/header.ts'
 import { RESPONSE_LIMITS, Reader } from '../../protocol/reader.ts'
 import type { AnyApi, AnyField, Api, Decoded, Encodable, Fields } from '../../protocol/schema.ts'
@@ -21,7 +21,7 @@ import { hasRules } from './access.ts'
 import { authorize } from './authorize.ts'
 import { forward, serveConfirmed } from './forward.ts'
 import { budgetOf, MeteredRequest } from './metered-request.ts'
-import { validateStrings } from './oversized-strings.ts'
+import { measureStrings } from './oversized-strings.ts'
 import { refuseAll, shapeOf } from './refuse-all.ts'
 import { ENTRY_BYTES } from './request-resources.ts'
 import { findFailed, topicOf } from './response-shape.ts'
@@ -111,11 +111,12 @@ export function handler<Request extends Fields, Response extends Fields>(
     serve(reader, context) {
       const { position } = reader
       const request = decodeLeading(reader, api.request, context.version)
-      const invalid = validateStrings(request, reader)
-      if (invalid) return refuse(api, request, context, invalid)
+      const joinedLength = measureStrings(request, reader)
+      if (joinedLength instanceof KafkaError) return refuse(api, request, context, joinedLength)
       const entries = reader.elements + (parts.impliedEntries?.(request, context) ?? 0)
-      // Strings and bytes are copied out of the frame, and many of them again into the response.
-      const requestBytes = entries * ENTRY_BYTES + 2 * (keepsFrame ? reader.textBytes : context.bytes)
+      // Strings and bytes are copied out of the frame, and many of them again into keys and the response.
+      const copiedBytes = Math.max(joinedLength, keepsFrame ? reader.textBytes : context.bytes)
+      const requestBytes = entries * ENTRY_BYTES + 2 * copiedBytes
       const isSmall = requestBytes <= memoryOf(context).resources.smallBytesMax
       if (parts.kind === 'dialog' || (isSmall && parts.kind !== 'query'))
         return serveDecoded(api, parts, request, context)

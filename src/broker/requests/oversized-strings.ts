@@ -19,11 +19,14 @@ const OWNERS = ['groupId', 'transactionalId']
 /** The strings in entries that are never keys, and that clients may have a reason to make long. */
 const PAYLOADS = ['committedMetadata', 'value']
 
-/** Returns the error for a request that `reader` has decoded, or undefined if its strings are harmless. */
-export function validateStrings(request: object, reader: Reader): KafkaError | undefined {
+/**
+ * Returns the length of a decoded request's strings, with each name counted once for every entry below it. It
+ * is 0 if that hardly matters, and an error if the request must be refused.
+ */
+export function measureStrings(request: object, reader: Reader): number | KafkaError {
   if (reader.isOversized)
     return new KafkaError('INVALID_REQUEST', 'The binary fields of the request are too large.')
-  if (reader.elements <= LONG_STRINGS_MAX || reader.textBytes < 500) return undefined
+  if (reader.elements <= LONG_STRINGS_MAX || reader.textBytes < 500) return 0
   let [joinedLength, longStrings] = [0, 0]
   const count = (length: number) => {
     joinedLength += length
@@ -49,6 +52,6 @@ export function validateStrings(request: object, reader: Reader): KafkaError | u
     }
   }
   visit(request, 0)
-  if (joinedLength <= JOINED_LENGTH_MAX && longStrings <= LONG_STRINGS_MAX) return undefined
+  if (joinedLength <= JOINED_LENGTH_MAX && longStrings <= LONG_STRINGS_MAX) return joinedLength
   return new KafkaError('INVALID_REQUEST', 'The request has too many entries for the length of its strings.')
 }
