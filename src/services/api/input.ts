@@ -95,6 +95,7 @@ export const topicName = v.pipe(
 )
 
 export const natural = v.pipe(v.number(), v.safeInteger(), v.minValue(0))
+export const partitionNumber = v.pipe(v.number(), v.safeInteger(), v.minValue(0), v.maxValue(2 ** 31 - 1))
 
 export function between(min: number, max = 2 ** 31 - 1) {
   return v.pipe(v.number(), v.integer(), v.minValue(min), v.maxValue(max))

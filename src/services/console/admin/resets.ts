@@ -11,7 +11,7 @@ import { alterShareOffsets } from '../../../client/share/share-offsets.ts'
 import { keyOf } from '../../../client/topic-partition.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import { Operation } from '../../../security/acl.ts'
-import { natural } from '../../api/input.ts'
+import { natural, partitionNumber } from '../../api/input.ts'
 import { onGroup, onTopic } from '../../api/rights.ts'
 import { kafkaString } from '../listing.ts'
 import { route } from '../route.ts'
@@ -24,7 +24,7 @@ const PARTITIONS_MAX = 2_000
 const preview = v.strictObject({
   name: kafkaString,
   topic: v.optional(v.pipe(kafkaString, v.description('Default: all in which the group has offsets.'))),
-  partition: v.optional(natural),
+  partition: v.optional(partitionNumber),
   to: v.picklist(['start', 'end', 'time', 'offset', 'shift']),
   by: v.optional(
     v.pipe(v.number(), v.safeInteger(), v.description('The time in milliseconds, the offset, or the shift.')),
@@ -34,7 +34,7 @@ const preview = v.strictObject({
 
 const position = v.strictObject({
   topic: kafkaString,
-  partition: v.pipe(natural, v.maxValue(2 ** 31 - 1)),
+  partition: partitionNumber,
   offset: natural,
 })
 

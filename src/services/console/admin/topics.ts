@@ -6,7 +6,7 @@ import { keyOf } from '../../../client/topic-partition.ts'
 import { createTopics, deleteTopics, growTopics, trimPartitions } from '../../../client/topics.ts'
 import { ErrorCode, KafkaError } from '../../../protocol/errors.ts'
 import { Operation } from '../../../security/acl.ts'
-import { natural } from '../../api/input.ts'
+import { natural, partitionNumber } from '../../api/input.ts'
 import { onTopic } from '../../api/rights.ts'
 import { kafkaString, LISTING, pageOf } from '../listing.ts'
 import { type Call, route } from '../route.ts'
@@ -110,7 +110,11 @@ export const topicRoutes = {
 
   'DELETE /topic/records': route({
     summary: 'Deletes all records of a topic or of one partition, or those before an offset.',
-    input: v.strictObject({ name: kafkaString, partition: v.optional(natural), before: v.optional(natural) }),
+    input: v.strictObject({
+      name: kafkaString,
+      partition: v.optional(partitionNumber),
+      before: v.optional(natural),
+    }),
     right: ({ name }) => [onTopic(name, Operation.DELETE)],
     async serve({ name: topic, partition, before: offset = -1 }, call) {
       if (offset >= 0 && partition === undefined)

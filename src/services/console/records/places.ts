@@ -1,10 +1,10 @@
 /** The fields by which the input of a route names a record. */
 import * as v from 'valibot'
 import { refusal } from '../../api/failure.ts'
-import { natural } from '../../api/input.ts'
+import { natural, partitionNumber } from '../../api/input.ts'
 
 export const topicName = v.pipe(v.string(), v.maxLength(249))
-export const PLACE = { topic: topicName, partition: natural, offset: natural }
+export const PLACE = { topic: topicName, partition: partitionNumber, offset: natural }
 
 export interface Place {
   readonly topic: string

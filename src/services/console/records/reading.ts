@@ -4,7 +4,7 @@ import type { ShownRecord } from '../../../client/records/shown-record.ts'
 import { copyTask, exportTask, findTask, showTask } from '../../../client/records/tasks.ts'
 import { Operation } from '../../../security/acl.ts'
 import { refusal } from '../../api/failure.ts'
-import { natural } from '../../api/input.ts'
+import { natural, partitionNumber } from '../../api/input.ts'
 import { onTopic } from '../../api/rights.ts'
 import { sleep } from '../live.ts'
 import { type Call, Download, route } from '../route.ts'
@@ -22,7 +22,7 @@ const TAILS_MAX = 32
 
 const phrase = v.optional(v.pipe(v.string(), v.maxLength(1_000)))
 const format = v.optional(v.picklist(['auto', 'text', 'json', 'hex', 'schema']), 'auto')
-const SELECTION = { topic: topicName, partition: v.optional(natural), text: phrase, filter: phrase }
+const SELECTION = { topic: topicName, partition: v.optional(partitionNumber), text: phrase, filter: phrase }
 const ORIGIN = {
   from: v.optional(v.picklist(['newest', 'oldest', 'offset', 'time']), 'newest'),
   at: v.optional(natural),

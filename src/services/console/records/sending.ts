@@ -13,7 +13,7 @@ import type { BatchRecord } from '../../../protocol/record.ts'
 import type { RecordPart } from '../../../schemas/wire-format.ts'
 import { Operation } from '../../../security/acl.ts'
 import { failureOf, refusal } from '../../api/failure.ts'
-import { natural } from '../../api/input.ts'
+import { natural, partitionNumber } from '../../api/input.ts'
 import { lackOf, onTopic } from '../../api/rights.ts'
 import { statusOf } from '../../router.ts'
 import { type Call, route } from '../route.ts'
@@ -47,7 +47,7 @@ const contents = v.optional(
 /** A part that is left out is that of the original, if there is one. */
 const draft = v.strictObject({
   topic: topicName,
-  partition: v.optional(natural),
+  partition: v.optional(partitionNumber),
   key: contents,
   value: contents,
   headers: v.optional(
@@ -137,7 +137,10 @@ export const sendingRoutes = {
     summary: 'Sends dead letters back to the topics that their headers name, and says which it has not sent.',
     input: v.strictObject({
       topic: topicName,
-      letters: v.pipe(v.array(v.strictObject({ partition: natural, offset: natural })), v.maxLength(500)),
+      letters: v.pipe(
+        v.array(v.strictObject({ partition: partitionNumber, offset: natural })),
+        v.maxLength(500),
+      ),
     }),
     right: ({ topic }) => [onTopic(topic, Operation.READ)],
     async serve({ topic, letters }, call) {

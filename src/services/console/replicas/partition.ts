@@ -3,7 +3,7 @@ import * as v from 'valibot'
 import type { PartitionName } from '../../../broker/insight/replicas.ts'
 import { METADATA_TOPIC } from '../../../protocol/internal/topic-names.ts'
 import { refusal } from '../../api/failure.ts'
-import { natural } from '../../api/input.ts'
+import { partitionNumber } from '../../api/input.ts'
 import { onCluster, onTopic } from '../../api/rights.ts'
 import type { RequiredRight } from '../../service.ts'
 import { askOwn } from '../operations/answers.ts'
@@ -11,7 +11,7 @@ import type { Host } from '../route.ts'
 
 export const PARTITION = {
   topic: v.pipe(v.string(), v.description(`A topic, or ${METADATA_TOPIC} for the metadata log.`)),
-  partition: natural,
+  partition: partitionNumber,
 }
 
 /** Returns the right for an operation on a topic. The metadata log belongs to the cluster. */

@@ -124,6 +124,7 @@ test('a batch needs READ, a directory needs the cluster, and a group is shown to
       for (const group of ['shop', 'payroll']) await commitOffsets(client, group, [{ ...ORDERS, offset: 1 }])
       await commitOffsets(client, 'shop-other', [{ topic: 'other', partition: 0, offset: 0 }])
       await alterShareOffsets(client, 'shop-queue', [{ ...ORDERS, offset: 2 }])
+      expect((await scene.fetch('GET /record/readers', { ...ORDERS, partition: 2 ** 32 })).status).toBe(400)
       expect((await scene.as('ann').call('GET /record/readers', ORDERS)).readers).toEqual([
         { group: 'shop', type: 'classic', members: 0, offset: 1 },
         { group: 'shop-queue', type: 'share', members: 0, offset: 2 },

@@ -7,7 +7,7 @@ import * as v from 'valibot'
 import { listTransactions } from '../../../client/admin/transactions.ts'
 import { Operation } from '../../../security/acl.ts'
 import { refusal } from '../../api/failure.ts'
-import { natural } from '../../api/input.ts'
+import { natural, partitionNumber } from '../../api/input.ts'
 import { onCluster, onTopic } from '../../api/rights.ts'
 import { kafkaString } from '../listing.ts'
 import { askOwn, split } from '../operations/answers.ts'
@@ -20,7 +20,7 @@ const READERS_TIMEOUT_MS = 3_000
 export const recordWayRoutes = {
   'GET /record/way': route({
     summary: 'Tells the batch and the transaction of a record, and where each replica keeps it.',
-    input: v.strictObject({ topic: kafkaString, partition: natural, offset: natural }),
+    input: v.strictObject({ topic: kafkaString, partition: partitionNumber, offset: natural }),
     right: ({ topic }) => [onTopic(topic, Operation.READ)],
     async serve(address, { host, principal }) {
       const { topic, partition } = address
@@ -81,7 +81,7 @@ export const recordWayRoutes = {
 
   'GET /record/readers': route({
     summary: 'Lists the groups that read a partition, with their offsets.',
-    input: v.strictObject({ topic: kafkaString, partition: natural }),
+    input: v.strictObject({ topic: kafkaString, partition: partitionNumber }),
     right: ({ topic }) => [onTopic(topic)],
     async serve(input, { host, principal }) {
       const answers = await host.insight.askAll(
