@@ -19,14 +19,19 @@ export class FairQueue<T> {
     return items?.values().next().value
   }
 
-  shift(): T | undefined {
-    for (const [flow, items] of this.#flows) {
-      const [item] = items
-      this.delete(flow, item!)
-      if (this.#flows.delete(flow)) this.#flows.set(flow, items)
-      return item
-    }
-    return undefined
+  get nextFlow(): string | undefined {
+    return this.#flows.keys().next().value
+  }
+
+  /** Removes the oldest item of a flow, which goes to the end of the line. */
+  shift(flow = this.nextFlow): T | undefined {
+    if (flow === undefined) return undefined
+    const items = this.#flows.get(flow)
+    if (!items) return undefined
+    const [item] = items
+    this.delete(flow, item!)
+    if (this.#flows.delete(flow)) this.#flows.set(flow, items)
+    return item
   }
 
   /** Removes an item, and returns whether it was still waiting. */

@@ -42,3 +42,20 @@ test('waiting requests leave out a turn that is already long, but never two in a
   }
   expect(turns).toEqual([2, 4, 6])
 })
+
+test.each([7.9, 50])('many cheap requests of a flow do not each wait for a step of %d ms', async stepMs => {
+  let nowMs = 0
+  const tasks: (() => void)[] = []
+  const scheduler = new RequestScheduler({ mono: () => nowMs, soon: run => void tasks.push(run) } as Clock)
+  const served: string[] = []
+  const serve = async (flow: string, costMs: number) => {
+    await scheduler.nextTurn(flow)
+    nowMs += costMs
+    served.push(flow)
+  }
+  for (let i = 0; i < 100; i++) void serve('flood', stepMs)
+  for (let i = 0; i < 96; i++) void serve('produce', 0.125)
+  while (tasks.length > 0) await tasks.shift()!()
+  const before = served.slice(0, served.lastIndexOf('produce'))
+  expect(before.filter(flow => flow === 'flood')).toHaveLength(3)
+})

@@ -10,6 +10,8 @@ import { FairQueue } from '../../base/collections/fair-queue.ts'
 
 /** Time of a turn for new requests, and again for those that have waited. */
 const SHARE_MS = 8
+/** Time for which a flow goes on. With one request each, a hundred cheap ones would wait a hundred rounds. */
+const QUANTUM_MS = 4
 /** Time of a turn after which large frames are no longer read either. */
 const OVERRUN_MS = 20
 /**
@@ -76,14 +78,25 @@ export class RequestScheduler {
     this.#isScheduled = this.#waiting.length > 0
     if (!this.#isScheduled) return
     const scheduledMs = clock.mono()
+    let flow: string | undefined
+    let quantumEndMs = 0
+    const beginQuantum = () => {
+      flow = this.#waiting.nextFlow
+      quantumEndMs = clock.mono() + QUANTUM_MS
+      this.#waiting.shift()!()
+    }
     const resume = () => {
-      if (!this.#hasSkipped && clock.mono() - this.#beganMs < SHARE_MS) this.#waiting.shift()!()
+      if (this.#hasSkipped) return
+      const nowMs = clock.mono()
+      const next = nowMs < quantumEndMs && this.#waiting.shift(flow)
+      if (next) next()
+      else if (nowMs - this.#beganMs < SHARE_MS) beginQuantum()
     }
     clock.soon(() => {
       this.#hasSkipped = !this.#hasSkipped && clock.mono() - scheduledMs > SKIP_MS
       if (this.#hasSkipped) return
       this.#beginShare(clock.mono())
-      this.#waiting.shift()!()
+      beginQuantum()
     })
     for (let count = Math.min(this.#waiting.length, TASKS_MAX); count > 1; count--) clock.soon(resume)
     clock.soon(() => {
