@@ -74,7 +74,7 @@ export async function askController(
   { cluster, clock }: Asker,
   api: AnyApi,
   version: number,
-  sender: Sender,
+  sender: Sender & { readonly isClosed?: boolean },
   clientId: string | null,
   request: AnyBody,
 ): Promise<AnyBody> {
@@ -93,6 +93,8 @@ export async function askController(
       if (code === CONTROLLER_BUSY.code) {
         if (waitedMs >= timeoutMs) throw new KafkaError('REQUEST_TIMED_OUT', CONTROLLER_BUSY.message)
         await pause(clock, Math.min(RETRY_MS + waitedMs / 2, BUSY_RETRY_MS_MAX), 'busy-controller')
+        // The client chooses the timeout, so its request could otherwise begin days after it has left.
+        if (sender.isClosed) throw new KafkaError('REQUEST_TIMED_OUT', CONTROLLER_BUSY.message)
       } else if (code === ErrorCode.NOT_CONTROLLER && waitedMs < ELECTION_MS) {
         await pause(clock, RETRY_MS, 'await-controller')
       } else throw error

@@ -1,8 +1,12 @@
 import { expect, test, vi } from 'vitest'
+import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { AlterClientQuotas } from '../../protocol/messages/alter-client-quotas.ts'
 import { CreateTopics } from '../../protocol/messages/create-topics.ts'
+import { type Asker, askController } from './forward.ts'
+import { CONTROLLER_BUSY, ForwardedLoad } from './forwarded-load.ts'
+import { INTERNAL_PRINCIPAL } from './sender.ts'
 
 /** About 100 kB. */
 const topics = Array.from({ length: 400 }, (_, index) => ({
@@ -42,3 +46,40 @@ test('requests that time out on another broker do not pile up on a slow controll
     recovered.resolve()
     expect(await patient).toBe(0)
   }))
+
+/** Sends requests that never end, and returns how many of them have begun. */
+function begin(load: ForwardedLoad, flow: string, frameBytes: number, count = 1): number {
+  let begun = 0
+  const serve = () => new Promise(() => begun++)
+  for (let sent = 0; sent < count; sent++) load.run(flow, frameBytes, false, serve).catch(() => {})
+  return begun
+}
+
+test('one flow cannot keep the large request of another out', () => {
+  const load = new ForwardedLoad()
+  expect(['flood', 'second', 'third'].map(flow => begin(load, flow, 1 << 20, 10))).toEqual([1, 1, 0])
+})
+
+test('each flow keeps a share of a busy controller, which shrinks to one small request', () => {
+  const load = new ForwardedLoad()
+  for (const flow of ['a', 'b', 'c']) begin(load, flow, 10_000, 100)
+  expect(begin(load, 'topics', 20_000)).toBe(1)
+  expect(begin(load, 'producer ids', 50, 300)).toBe(300)
+  for (let flow = 0; flow < 100; flow++) begin(load, String(flow), 4_000)
+  expect(begin(load, 'late', 20_000)).toBe(0)
+  expect(begin(load, 'late', 4_000, 10)).toBe(1)
+})
+
+test('a refused request is not sent again after its client has left', async () => {
+  const clock = new ManualClock()
+  const callController = vi.fn().mockRejectedValue(CONTROLLER_BUSY)
+  const asker = { clock, cluster: { peers: { callController } } } as unknown as Asker
+  const session = { ...INTERNAL_PRINCIPAL, isClosed: false }
+  const request = { topics: [], timeoutMs: 2 ** 31 - 1 }
+  const outcome = askController(asker, CreateTopics, 5, session, null, request).catch(error => error.code)
+  await clock.advance(1)
+  session.isClosed = true
+  await clock.advance(1_000)
+  expect(callController).toHaveBeenCalledTimes(1)
+  expect(await outcome).toBe(ErrorCode.REQUEST_TIMED_OUT)
+})

@@ -2,8 +2,10 @@
  * Bounds the requests that the controller serves for the clients of other brokers. Those brokers count a
  * request only until its timeout, which the client chooses, while the controller's work goes on.
  *
- * Invariant: nothing waits here, because a request must not begin after its sender has given up. The sender
- * of a refused request tries again.
+ * Invariants:
+ * - Nothing waits here, because a request must not begin after its sender has given up. The sender of a
+ *   refused request tries again.
+ * - One flow cannot keep another out. Among many, each keeps a share that shrinks with their number.
  */
 import { KafkaError } from '../../protocol/errors.ts'
 
@@ -16,7 +18,7 @@ export const CONTROLLER_BUSY = new KafkaError('THROTTLING_QUOTA_EXCEEDED', 'the 
 
 export class ForwardedLoad {
   #frameBytes = 0
-  readonly #requestsByFlow = new Map<string, number>()
+  readonly #bytesByFlow = new Map<string, number>()
 
   /** Begins `serve` at once, or rejects with `CONTROLLER_BUSY`. */
   async run<T>(
@@ -25,20 +27,30 @@ export class ForwardedLoad {
     isTurnOverrun: boolean,
     serve: () => Promise<T>,
   ): Promise<T> {
-    const isBusy = this.#frameBytes > (isTurnOverrun ? 0 : FRAME_BYTES_MAX)
-    if (isBusy && (frameBytes > SMALL_FRAME_BYTES || this.#requestsByFlow.has(flow))) throw CONTROLLER_BUSY
-    this.#count(flow, 1, frameBytes)
+    if (!this.#hasRoom(flow, frameBytes, isTurnOverrun)) throw CONTROLLER_BUSY
+    this.#count(flow, frameBytes)
     try {
       return await serve()
     } finally {
-      this.#count(flow, -1, -frameBytes)
+      this.#count(flow, -frameBytes)
     }
   }
 
-  #count(flow: string, requests: number, frameBytes: number): void {
-    const total = (this.#requestsByFlow.get(flow) ?? 0) + requests
-    if (total > 0) this.#requestsByFlow.set(flow, total)
-    else this.#requestsByFlow.delete(flow)
+  #hasRoom(flow: string, frameBytes: number, isTurnOverrun: boolean): boolean {
+    const flows = this.#bytesByFlow.size
+    const heldBytes = this.#bytesByFlow.get(flow) ?? 0
+    if (heldBytes === 0 && frameBytes <= SMALL_FRAME_BYTES) return true
+    if (isTurnOverrun) return flows === 0
+    if (this.#frameBytes <= FRAME_BYTES_MAX) return true
+    // A flood retries most often, and so takes all room that becomes free. The others need room beyond it.
+    if (heldBytes === 0 && flows === 1) return true
+    return heldBytes + frameBytes <= FRAME_BYTES_MAX / (2 * flows)
+  }
+
+  #count(flow: string, frameBytes: number): void {
+    const total = (this.#bytesByFlow.get(flow) ?? 0) + frameBytes
+    if (total > 0) this.#bytesByFlow.set(flow, total)
+    else this.#bytesByFlow.delete(flow)
     this.#frameBytes += frameBytes
   }
 }
