@@ -222,3 +222,23 @@ test('a password and its tokens stop counting when no listener offers a mechanis
       settings: { 'sasl.enabled.mechanisms': 'SCRAM-SHA-256', 'super.users': 'User:ann;User:ANONYMOUS' },
     },
   ))
+
+test('a user who deletes herself together with hundreds of others deletes them all', () =>
+  play(1, async scene => {
+    const names = Array.from({ length: 300 }, (_, index) => `user-${index}`)
+    const key = Buffer.alloc(32)
+    const password = { mechanism: 1, iterations: 4_096, salt: key, saltedPassword: key }
+    const upsertions = names.map(name => ({ name, ...password }))
+    await scene.cluster.ask(1, AlterUserScramCredentials, { deletions: [], upsertions })
+    await scene.cluster.ask(1, AlterUserScramCredentials, {
+      deletions: [{ name: 'ann', mechanism: 2 }],
+      upsertions: [],
+    })
+    const ann = kafkaClient(scene, ANN)
+    const connection = await ann.openConnection({ nodeId: 1, host: 'broker-1', port: 9094 })
+    const deletions = ['ann', ...names].map(name => ({ name, mechanism: 1 }))
+    const { results } = await connection.request(AlterUserScramCredentials, { deletions, upsertions: [] })
+    expect(results.filter(({ errorCode }) => errorCode === 0)).toHaveLength(301)
+    connection.close()
+    await ann.close()
+  }))

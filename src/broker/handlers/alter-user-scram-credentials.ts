@@ -27,9 +27,11 @@ export const alterUserScramCredentials = handler(AlterUserScramCredentials, {
       upsertions: users.flatMap(user => upsertions.get(user) ?? []),
       revocations: users.flatMap(user => revocations.get(user) ?? []),
     })
-    const users = [...new Set([...deletions.keys(), ...upsertions.keys(), ...revocations.keys()])]
+    const users = new Set([...deletions.keys(), ...upsertions.keys(), ...revocations.keys()])
+    // The caller comes last, because all parts after its own deletion would be refused.
+    if (users.delete(context.session.user)) users.add(context.session.user)
     return {
-      results: await budgetOf(context).answerInParts(users, part => alter(alterationsOf(part), context)),
+      results: await budgetOf(context).answerInParts([...users], part => alter(alterationsOf(part), context)),
     }
   },
 })
