@@ -62,7 +62,6 @@ import {
   deleteGroup,
   expireOffsets,
   forgetTopics,
-  inParts,
   serveOffsetDelete,
 } from './groups/offset-removal.ts'
 import { openGroupPartition } from './groups/open-partition.ts'
@@ -79,6 +78,9 @@ import {
 } from './groups/streams/streams-requests.ts'
 import type { TopicDirectory } from './groups/topic-directory.ts'
 import { appendErrorCode, CoordinatorRuntime } from './runtime.ts'
+
+/** Deleting a group reads all its offsets into memory. */
+const DELETIONS_PER_PART = 100
 
 /** The client that sends a request. */
 interface Owned {
@@ -432,19 +434,21 @@ export class GroupCoordinator {
     return { errorCode: ErrorCode.NONE, groups }
   }
 
-  async delete(request: RequestOf<typeof DeleteGroups>): Promise<ResponseOf<typeof DeleteGroups>> {
-    const results = await inParts(
-      [...new Set(request.groupsNames)],
-      async groupId => {
-        try {
-          return { groupId, errorCode: await deleteGroup(this.#require(groupId), groupId) }
-        } catch (error) {
-          return { groupId, errorCode: appendErrorCode(error) }
-        }
-      },
-      this.#budget,
-    )
-    return { results }
+  async delete(
+    request: RequestOf<typeof DeleteGroups>,
+    budget = new RequestBudget(),
+  ): Promise<ResponseOf<typeof DeleteGroups>> {
+    const deleteOne = async (groupId: string) => {
+      try {
+        return { groupId, errorCode: await deleteGroup(this.#require(groupId), groupId) }
+      } catch (error) {
+        return { groupId, errorCode: appendErrorCode(error) }
+      }
+    }
+    const deletePart = (part: string[]) => Promise.all(part.map(deleteOne))
+    return {
+      results: await budget.answerInParts([...new Set(request.groupsNames)], deletePart, DELETIONS_PER_PART),
+    }
   }
 
   async deleteOffsets(request: RequestOf<typeof OffsetDelete>): Promise<ResponseOf<typeof OffsetDelete>> {

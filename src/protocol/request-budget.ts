@@ -71,10 +71,11 @@ export class RequestBudget {
   async answerInParts<Entry, Result>(
     entries: readonly Entry[],
     answer: (part: Entry[]) => Promise<readonly Result[]>,
+    entriesPerPart = ENTRIES_PER_PART,
   ): Promise<Result[]> {
     const results: Result[] = []
-    for (let at = 0; at < entries.length; at += ENTRIES_PER_PART) {
-      results.push(...(await answer(entries.slice(at, at + ENTRIES_PER_PART))))
+    for (let at = 0; at < entries.length; at += entriesPerPart) {
+      results.push(...(await answer(entries.slice(at, at + entriesPerPart))))
       await this.pause()
     }
     return results

@@ -255,22 +255,3 @@ function tombstone(
  * millisecond.
  */
 const SLICE_OFFSETS = 1_000
-
-const PART = 100
-
-/**
- * Calls `remove` for all items, and returns the results in order. Processes a hundred items at a time, so
- * that other requests are served in between.
- */
-export async function inParts<T, R>(
-  items: readonly T[],
-  remove: (item: T) => Promise<R>,
-  budget: TurnBudget,
-): Promise<R[]> {
-  const results: R[] = []
-  for (let at = 0; at < items.length; at += PART) {
-    results.push(...(await Promise.all(items.slice(at, at + PART).map(remove))))
-    await budget.pause()
-  }
-  return results
-}
