@@ -40,9 +40,9 @@ const limits = {
 }
 
 /** Connects a client that sends bytes as they are. */
-function connect() {
+function connect(calls = limits.calls) {
   const clock = new ManualClock()
-  const client = new FrameClient(new GrpcServer(methods, clock, limits))
+  const client = new FrameClient(new GrpcServer(methods, clock, { ...limits, calls }))
   /** Lets the server work, and returns the frames that it has sent since the last call. */
   const receive = async (waitMs = 10) => {
     await clock.advance(waitMs)
@@ -134,14 +134,20 @@ describe('a connection', () => {
   })
 
   test('counts cancelled requests until their work has ended', async () => {
-    const { send, receive } = connect()
+    const { send, receive } = connect(100)
     send(PREFACE)
-    for (let stream = 1; stream < 20_000; stream += 2)
-      send(...requestFrames(stream, 'Never'), numberFrame(FrameType.RST_STREAM, stream, 8))
-    // The server reads 200 of the requests in each turn of the event loop.
-    for (let turns = 0; turns < 100; turns++) await receive()
-    send(...requestFrames(20_001, 'Repeat'))
-    expect(await receive()).toMatchObject([{ type: FrameType.RST_STREAM, stream: 20_001 }])
+    for (let stream = 1; stream < 200; stream += 2)
+      send(
+        ...requestFrames(stream, stream === 1 ? 'Later' : 'Never'),
+        numberFrame(FrameType.RST_STREAM, stream, 8),
+      )
+    await receive()
+    send(...requestFrames(201, 'Repeat'))
+    expect(await receive()).toMatchObject([{ type: FrameType.RST_STREAM, stream: 201 }])
+    later.pop()!()
+    await receive()
+    send(...requestFrames(203, 'Repeat'))
+    expect(typesOf(await receive())).toContain(FrameType.DATA)
   })
 
   test('is not read while the work for hundreds of cancelled requests goes on', async () => {
