@@ -156,7 +156,7 @@ export const shareGroups: readonly Difference[] = [
   differ(
     odd('ShareAcknowledge'),
     'refuses all acknowledgements of a partition if their offsets do not ascend from 0 on',
-    [/^topics(\.partitions)? twice$|firstOffset = -1$/, '0', '42!'],
+    [/firstOffset = -1$/, '0', '42!'],
     [/acknowledgementBatches twice$/, '121!', '42!'],
   ),
   differ(

@@ -31,15 +31,15 @@ async function start(partitions = 1, configs: Record<string, string> = {}, confi
 
 const toEach = (length: number, records: Buffer) => Array.from({ length }, (_, index) => ({ index, records }))
 
-test('9,000 batches of 125,000 headers for one partition cost as much as the last, which alone is stored', async () => {
+test('9,000 batches of 125,000 headers for one partition cost as much as one, or nothing if they differ', async () => {
   const { client, send } = await start()
   const repeats = Array(9_000).fill({ index: 0, records: batchOfHeaders(125_000) })
-  const { result, items } = await countWalkedItems(() =>
-    send(repeats, toEach(1, buildBatch([{ value: 'last' }]))),
-  )
-  expect(result).toMatchObject([{ index: 0, errorCode: 0, baseOffset: 0 }])
-  expect(items).toBe(1)
-  expect(valuesOf((await fetchOnce(client, 't', 0)).records)).toEqual(['last'])
+  const mixed = await countWalkedItems(() => send(repeats, toEach(1, buildBatch([{ value: 'last' }]))))
+  expect(mixed).toMatchObject({ result: [{ errorCode: ErrorCode.INVALID_RECORD }], items: 0 })
+  expect(valuesOf((await fetchOnce(client, 't', 0)).records)).toEqual([])
+  const one = await countWalkedItems(() => send(repeats.slice(0, 1)))
+  const all = await countWalkedItems(() => send(repeats))
+  expect(all).toMatchObject({ result: [{ errorCode: 0, baseOffset: 1 }], items: one.items })
 })
 
 test.each([15, 45])(

@@ -202,6 +202,23 @@ test('converts batches to the compression of the topic', async () => {
   expect(valuesOf(records)).toEqual(['a'.repeat(500)])
 })
 
+test.each([
+  ['stores copies of a batch once', ['aa', 'a'], ErrorCode.NONE, ['a']],
+  ['ignores an entry without batches', ['a', ''], ErrorCode.NONE, ['a']],
+  ['refuses different batches', ['abb'], ErrorCode.INVALID_RECORD, []],
+  ['refuses different batches in entries of their own', ['a', 'b'], ErrorCode.INVALID_RECORD, []],
+])('answers a repeated topic or partition once, and %s', async (_, entries, errorCode, stored) => {
+  const { client } = await startLiveBroker({ topics: ['t'] })
+  const timestamp = Date.now()
+  const topicData = entries.map(values => ({
+    name: 't',
+    partitionData: Array.from(values, value => ({ index: 0, records: buildBatch([{ value, timestamp }]) })),
+  }))
+  const { responses } = await client.request(Produce, 9, { acks: -1, timeoutMs: 5_000, topicData })
+  expect(responses).toMatchObject([{ partitionResponses: [{ errorCode }] }])
+  expect(valuesOf((await fetchOnce(client, 't', 0)).records)).toEqual(stored)
+})
+
 test('returns the first offset for a repeated idempotent batch, and stores it once', async () => {
   const { client } = await startLiveBroker()
   await createTopic(client, 'once')

@@ -40,6 +40,7 @@ import type { RequestContext } from '../context.ts'
 import { requireTopicIdRight, requireTopicRight } from '../requests/access.ts'
 import { currentLeaderOf, endpointsOf } from '../requests/current-leader.ts'
 import { handler } from '../requests/handler.ts'
+import { mergeRepeatedPartitions } from '../requests/repeated-partitions.ts'
 import { requireTransactionRight } from '../requests/transaction-access.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 import { SERVICE_LISTENER } from '../settings/listeners.ts'
@@ -59,7 +60,9 @@ export const produce = handler(Produce, {
   handle(request, context) {
     if (request.acks === 0) context.session.producesWithoutAcks = true
     const count = request.topicData.reduce(addBatchCount, 0)
-    const topics = count > 1 ? withoutRepeats(request.topicData) : request.topicData
+    const topics = mayRepeat(request.topicData)
+      ? mergeRepeatedPartitions(request.topicData, 'partitionData', oneBatchOf)
+      : request.topicData
     if (count > STEP_BATCHES || context.bytes > STEP_BYTES) return produceInSteps(request, topics, context)
     const isPlain = count === 1 && isUncompressed(topics[0]!.partitionData[0]?.records)
     const budget = isPlain ? undefined : newBudget(request, context)
@@ -100,15 +103,15 @@ function addBatchCount(count: number, topic: ProduceTopic): number {
 }
 
 /**
- * As in Kafka, only the last batch for a partition is appended, and the response names the partition once.
+ * The response names a partition once, so it can speak for one batch only. Kafka stores the last one, and
+ * reports success although the others are lost. Here, different batches leave no records, which is refused.
  */
-function withoutRepeats(topics: readonly ProduceTopic[]): readonly ProduceTopic[] {
-  if (topics.length === 1 && topics[0]!.partitionData.every(isAscending)) return topics
-  return Array.from(Map.groupBy(topics, topic => topic.name || topic.topicId).values(), entries => {
-    const batches = new Map<number, ProducePartition>()
-    for (const { partitionData } of entries) for (const data of partitionData) batches.set(data.index, data)
-    return { ...entries[0]!, partitionData: [...batches.values()] }
-  })
+function oneBatchOf(earlier: ProducePartition, later: ProducePartition): ProducePartition {
+  return later.records && earlier.records?.equals(later.records) ? later : { ...later, records: null }
+}
+
+function mayRepeat(topics: readonly ProduceTopic[]): boolean {
+  return topics.length !== 1 || !topics[0]!.partitionData.every(isAscending)
 }
 
 function isAscending({ index }: ProducePartition, at: number, all: readonly ProducePartition[]): boolean {

@@ -3,15 +3,30 @@
  */
 import { partitionOf, topicOf } from './response-shape.ts'
 
-/** Joins the entries of each topic. Of a repeated partition, the last entry counts. */
-export function mergeRepeatedPartitions<Topic extends { readonly partitions: readonly unknown[] }>(
+/**
+ * Joins the entries of each topic, whose partitions are in the field `list`. Of a repeated partition, the
+ * last entry counts, unless `merge` decides otherwise.
+ */
+export function mergeRepeatedPartitions<
+  Topic extends Record<List, readonly unknown[]>,
+  List extends string = 'partitions',
+>(
   topics: readonly Topic[],
+  list = 'partitions' as List,
+  merge?: (earlier: Topic[List][number], later: Topic[List][number]) => Topic[List][number],
 ): Topic[] {
   const byTopic = Map.groupBy(topics, topic => topicOf(topic, topicId => topicId))
   return Array.from(byTopic.values(), entries => {
     const partitions = new Map<number | undefined, unknown>()
-    for (const entry of entries)
-      for (const partition of entry.partitions) partitions.set(partitionOf(partition), partition)
-    return { ...entries[0]!, partitions: [...partitions.values()] }
+    for (const entry of entries) {
+      for (const partition of entry[list]) {
+        const index = partitionOf(partition)
+        partitions.set(
+          index,
+          merge && partitions.has(index) ? merge(partitions.get(index), partition) : partition,
+        )
+      }
+    }
+    return { ...entries[0]!, [list]: [...partitions.values()] }
   })
 }

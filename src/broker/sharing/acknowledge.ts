@@ -16,6 +16,8 @@ import { currentLeaderOf, endpointsOf } from '../requests/current-leader.ts'
 import { type WireError, wireErrorOf } from '../requests/wire-error.ts'
 import { keyOf } from './sessions.ts'
 
+type Batches = readonly AcknowledgementBatch[]
+
 export interface ShareRequest {
   readonly groupId: string | null
   readonly memberId: string | null
@@ -24,7 +26,7 @@ export interface ShareRequest {
     readonly topicId: string
     readonly partitions: readonly {
       readonly partitionIndex: number
-      readonly acknowledgementBatches: readonly AcknowledgementBatch[]
+      readonly acknowledgementBatches: Batches
     }[]
   }[]
 }
@@ -103,19 +105,19 @@ export async function acknowledge(
   context: RequestContext,
 ): Promise<Map<string, PartitionResult>> {
   const results = new Map<string, PartitionResult>()
-  const batchesOf = new Map<PartitionResult, AcknowledgementBatch[]>()
+  const entriesOf = new Map<PartitionResult, Batches[]>()
   for (const { topicId, partitions } of request.topics) {
     for (const { partitionIndex, acknowledgementBatches } of partitions) {
       if (acknowledgementBatches.length === 0) continue
       const key = keyOf(topicId, partitionIndex)
       const result = results.get(key) ?? new PartitionResult(topicId, partitionIndex)
-      const batches = batchesOf.get(result) ?? []
-      for (const batch of acknowledgementBatches) batches.push(batch)
+      const entries = entriesOf.get(result) ?? []
+      entries.push(acknowledgementBatches)
       results.set(key, result)
-      batchesOf.set(result, batches)
+      entriesOf.set(result, entries)
     }
   }
-  const carryOut = async (result: PartitionResult, batches: readonly AcknowledgementBatch[]) => {
+  const carryOut = async (result: PartitionResult, batches: Batches) => {
     try {
       await acknowledgeIn(result, batches, request.isRenewAck, sender, context)
     } catch (error) {
@@ -123,17 +125,28 @@ export async function acknowledge(
     }
   }
   const work = []
-  for (const [result, batches] of batchesOf) {
+  for (const [result, entries] of entriesOf) {
     if (work.length > 0) await context.broker.turnBudget.pause()
-    work.push(carryOut(result, batches))
+    work.push(carryOut(result, joined(entries)))
   }
   await Promise.all(work)
   return results
 }
 
+/**
+ * Joins the entries that a request has for one partition, in any order. Copies count once. Kafka reports
+ * success too, but carries out only the last entry, and so delivers accepted records again.
+ */
+function joined(entries: Batches[]): Batches {
+  if (entries.length === 1) return entries[0]!
+  entries.sort((a, b) => a[0]!.firstOffset - b[0]!.firstOffset)
+  const texts = entries.map(entry => JSON.stringify(entry))
+  return entries.filter((_, at) => texts[at] !== texts[at - 1]).flat()
+}
+
 function acknowledgeIn(
   place: Place,
-  batches: readonly AcknowledgementBatch[],
+  batches: Batches,
   isRenewAck: boolean,
   { groupId, memberId }: Sender,
   context: RequestContext,

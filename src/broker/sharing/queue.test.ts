@@ -37,6 +37,20 @@ describe('on one broker', () => {
       expect(await (await scene.worker('b')).fetch()).toBe('0 1#2 3')
     }))
 
+  test('the acknowledgements of a repeated partition are carried out in any order, and copies once', () =>
+    QueueScene.play({}, async scene => {
+      const a = await scene.worker('a')
+      await scene.produce(3)
+      await a.fetch()
+      const { topicId } = scene.cluster.brokers.get(1)!.context.cluster.metadata.findTopic('jobs')!
+      const release = (offset: number) => ({
+        partitionIndex: 0,
+        acknowledgementBatches: [{ firstOffset: offset, lastOffset: offset, acknowledgeTypes: [2] }],
+      })
+      const topics = [[2, 0], [2]].map(offsets => ({ topicId, partitions: offsets.map(release) }))
+      expect(`${await a.fetch(100, 0, { topics })} ${await a.fetch()}`.trim()).toBe('0#2 2#2')
+    }))
+
   test('a worker that restarts before its first acknowledgement misses nothing, nor does its broker', () =>
     QueueScene.play({ group: { 'share.auto.offset.reset': 'latest' } }, async scene => {
       await scene.produce(2)
