@@ -60,7 +60,7 @@ import { AppendTraces } from './insight/append-traces.ts'
 import { Insight } from './insight/insight.ts'
 import type { InternalTopic } from './internal-topics/internal-topic.ts'
 import { InternalTopics } from './internal-topics/internal-topics.ts'
-import { overriddenSettingsOf, protectedSettingsOf } from './internal-topics/protection.ts'
+import { TopicProtection } from './internal-topics/protection.ts'
 import { StateMachines } from './internal-topics/state-machines.ts'
 import { clusterTopicsOf, type TopicTable, topicTableOf } from './internal-topics/topic-table.ts'
 import { KeyCounter } from './key-counter.ts'
@@ -333,6 +333,7 @@ async function openCluster(start: Start, { folders, directories, producers, time
   const metadata = new Metadata()
   const settings = new SettingsInForce(config, metadata)
   const topics = new PartitionSettings(settings, logger, start.extensions?.recordChecks)
+  const protection = new TopicProtection(topicTable, config)
   const askAsBroker: AskController = (api, version, request, user = INTERNAL_PRINCIPAL.user) =>
     askController({ cluster, clock }, api, version, { ...INTERNAL_PRINCIPAL, user }, null, request)
   const cluster: Cluster = await Cluster.open({
@@ -354,7 +355,7 @@ async function openCluster(start: Start, { folders, directories, producers, time
     ...clusterTopicsOf(topicTable),
     chosenVoters: () => settings.value('loggerhead.metadata.voters'),
     isCordoned: ({ root }) => isCordoned(settings.value('cordoned.log.dirs'), root, disk),
-    settingsOf: protectedSettingsOf(topicTable, topics, config),
+    settingsOf: (name, overrides) => protection.settingsOf(name, overrides, topics),
     reportAssignment: (replica, directoryId) =>
       reportAssignment({ clock, askController: askAsBroker }, replica, directoryId),
   })
@@ -379,7 +380,7 @@ async function openCluster(start: Start, { folders, directories, producers, time
   start.limiter.follow(settings)
   followSettings(settings, { cluster, topics, cleaner: housekeeping.cleaner, producers, certificates })
   const ignored = new IgnoredSettings(logger)
-  const topicCreation = new TopicCreation(cluster, settings, ignored, askAsBroker)
+  const topicCreation = new TopicCreation(cluster, settings, ignored, protection, askAsBroker)
   const { credentials } = metadata
   const users = new Users({ config, settings, credentials, clusterId: cluster.clusterId, clock, random })
   const signedLogins = openSignedLogins(cluster, start)
@@ -453,7 +454,7 @@ function contextOf(
   stops.push(() => keys.close())
   const tokens = new TokenIssuer({ config, cluster, users, clock, random, logger })
   stops.push(() => tokens.close())
-  const isOverridden = overriddenSettingsOf(start.topicTable, config)
+  const protection = new TopicProtection(start.topicTable, config)
   const logLevels = new LogLevels(logger)
   for (const written of [settings.shared, settings.own]) ignored.warnOfBroker(written)
   const sessionsMax = config.value('max.incremental.fetch.session.cache.slots')
@@ -466,7 +467,7 @@ function contextOf(
   const context: BrokerContext = {
     config,
     settings,
-    alterations: new ConfigAlterations({ settings, cluster, logLevels, ignored, certificates, isOverridden }),
+    alterations: new ConfigAlterations({ settings, cluster, logLevels, ignored, certificates, protection }),
     certificates,
     logLevels,
     apis: () => advertisedApis(handlers, context),

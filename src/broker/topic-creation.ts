@@ -8,6 +8,7 @@ import { ErrorCode, errorName, KafkaError } from '../protocol/errors.ts'
 import { SCHEMAS_TOPIC } from '../protocol/internal/topic-names.ts'
 import { CreateTopics } from '../protocol/messages/create-topics.ts'
 import type { AnyApi, DecodedResponseOf } from '../protocol/schema.ts'
+import type { TopicProtection } from './internal-topics/protection.ts'
 import type { SettingsReader } from './settings/broker-settings.ts'
 import type { IgnoredSettings } from './settings/in-force.ts'
 import { requireEnforceable } from './settings/schema-settings.ts'
@@ -41,17 +42,20 @@ export class TopicCreation {
   readonly #askController: AskController
   readonly #settings: SettingsReader
   readonly #ignored: IgnoredSettings
+  readonly #protection: TopicProtection
 
   constructor(
     cluster: Cluster,
     settings: SettingsReader,
     ignored: IgnoredSettings,
+    protection: TopicProtection,
     askController: AskController,
   ) {
     this.#cluster = cluster
     this.#askController = askController
     this.#settings = settings
     this.#ignored = ignored
+    this.#protection = protection
   }
 
   /**
@@ -114,6 +118,7 @@ export class TopicCreation {
           `${name} must have one partition, which orders all schemas`,
         )
     }
+    this.#protection.requireEffective(name, wanted)
     requireTierRules({ name, wanted }, this.#settings, metadata)
     return requireEnforceable(wanted, metadata)
   }

@@ -35,11 +35,16 @@ test('no stored setting of _schemas erases schemas or blocks new ones', () =>
     expect(await scene.register(1, 'other', '"long"')).toMatchObject({ id: 2 })
   }))
 
-test('a change that _schemas would ignore is refused, but a registry can create the topic with such a setting', () =>
+test('a setting that _schemas would ignore is refused, at its creation and later', () =>
   play(async ({ cluster }) => {
-    const configs = [{ name: 'retention.ms', value: '1000' }]
-    const topics = [{ name: '_schemas', numPartitions: 1, replicationFactor: 1, assignments: [], configs }]
-    await cluster.ask(1, CreateTopics, { topics, timeoutMs: 5_000, validateOnly: false })
+    const create = async (name: string, value: string) => {
+      const configs = [{ name, value }]
+      const topics = [{ name: '_schemas', numPartitions: 1, replicationFactor: 1, assignments: [], configs }]
+      const created = await cluster.ask(1, CreateTopics, { topics, timeoutMs: 5_000, validateOnly: false })
+      return errorName(created.topics[0]!.errorCode)
+    }
+    for (const [name, value] of HARMFUL) expect(await create(name, value), name).toBe('INVALID_CONFIG')
+    expect(await create('cleanup.policy', 'compact')).toBe('NONE') // as Confluent's registry does
     const set = (name: string, value: string) =>
       alterConfigs(cluster.client, { type: 'topic', name: '_schemas' }, [{ operation: 'set', name, value }])
     for (const [name, value] of HARMFUL)

@@ -2,76 +2,84 @@
  * Protects the topics in which brokers keep state: the internal topics, and `_schemas`.
  *
  * Invariant: no setting of such a topic, and no default of the brokers, makes its partitions lose records or
- * refuse those of their owner. The partitions get their settings through `protectedSettingsOf`, so this holds
+ * refuse those of their owner. The partitions get their settings through `TopicProtection`, so this holds
  * whichever API, import or earlier build has stored a setting.
  */
 import type { TopicSettings } from '../../cluster/partitions/partitions.ts'
+import { KafkaError } from '../../protocol/errors.ts'
 import { SCHEMAS_TOPIC, SCHEMAS_TOPIC_CONFIGS } from '../../protocol/internal/topic-names.ts'
 import type { PartitionSettings } from '../settings/in-force.ts'
 import type { Config } from '../settings/load.ts'
 import { isSchemaSetting } from '../settings/schema-settings.ts'
+import { LONG_MAX } from '../settings/setting.ts'
 import type { TopicOverrides } from '../settings/topic-settings.ts'
 import { configsOf, findInternal, type TopicTable } from './topic-table.ts'
 
-/** Returns the function that computes the settings of any topic's partitions. */
-export function protectedSettingsOf(table: TopicTable, partitions: PartitionSettings, config: Config) {
-  return (name: string, overrides: TopicOverrides): TopicSettings => {
-    const protection = protectionOf(name, table, config)
+const FIXED_SETTINGS = Object.entries({
+  'retention.ms': '-1',
+  'retention.bytes': '-1',
+  'message.timestamp.before.max.ms': LONG_MAX,
+  'message.timestamp.after.max.ms': LONG_MAX,
+})
+
+export class TopicProtection {
+  readonly #table: TopicTable
+  readonly #config: Config
+
+  constructor(table: TopicTable, config: Config) {
+    this.#table = table
+    this.#config = config
+  }
+
+  /** Computes the settings of any topic's partitions. */
+  settingsOf(name: string, overrides: TopicOverrides, partitions: PartitionSettings): TopicSettings {
+    const protection = this.#protect(name, overrides)
     if (!protection) return partitions.of(name, overrides)
-    const { topic, policy, batchBytesMin } = protection
-    const allowed = new Map([...overrides].filter(([setting]) => !isUnsafe(setting)))
-    if (policy) allowed.set('cleanup.policy', policy)
-    const { log, rules } = partitions.of(name, allowed)
+    const { topic, effective, batchBytesMin } = protection
+    const { log, rules } = partitions.of(name, effective)
     return {
       log: {
         ...log,
-        retentionMs: -1,
-        retentionBytes: -1,
         ...(topic?.tailBytesMax !== undefined && { tailBytesMax: topic.tailBytesMax }),
         ...(topic?.isBlobLog && { isIndexed: true }),
       },
       rules: {
         ...rules,
         batchBytesMax: Math.max(rules.batchBytesMax, batchBytesMin),
-        timestampBeforeMaxMs: Infinity,
-        timestampAfterMaxMs: Infinity,
         isInternal: topic !== undefined,
         hasOwnCounters: topic?.hasOwnCounters ?? false,
       },
       hasReadLeases: topic?.hasReadLeases ?? false,
     }
   }
-}
 
-/** Returns the function that tells whether `protectedSettingsOf` would override a setting of a topic. */
-export function overriddenSettingsOf(table: TopicTable, config: Config) {
-  return (name: string, setting: string, value: string): boolean => {
-    const protection = protectionOf(name, table, config)
-    if (!protection) return false
-    switch (setting) {
-      case 'cleanup.policy':
-        return value !== (protection.policy ?? value)
-      case 'retention.ms':
-      case 'retention.bytes':
-        return Number(value) >= 0
-      case 'max.message.bytes':
-        return Number(value) < protection.batchBytesMin
-      case 'message.timestamp.before.max.ms':
-      case 'message.timestamp.after.max.ms':
-        return Number(value) < Number.MAX_SAFE_INTEGER
-      default:
-        return isUnsafe(setting)
-    }
+  /**
+   * Throws if the partitions would ignore a wanted setting. What is `present` already may stay, or no other
+   * setting of the topic could change.
+   */
+  requireEffective(name: string, wanted: TopicOverrides, present?: TopicOverrides): void {
+    const effective = this.#protect(name, wanted)?.effective ?? wanted
+    for (const [setting, value] of wanted)
+      if (value !== effective.get(setting) && value !== present?.get(setting))
+        throw new KafkaError(
+          'INVALID_CONFIG',
+          `${setting}=${value} would have no effect: ${name} holds state of the brokers, and never loses or refuses its records. Leave this setting out`,
+        )
   }
-}
 
-/** Returns undefined for an ordinary topic. */
-function protectionOf(name: string, table: TopicTable, config: Config) {
-  const topic = findInternal(table, name)
-  if (!topic && name !== SCHEMAS_TOPIC) return undefined
-  const required: Record<string, string | number> = topic ? configsOf(topic, config) : SCHEMAS_TOPIC_CONFIGS
-  const batchBytesMin = Number(required['max.message.bytes'] ?? config.value('message.max.bytes'))
-  return { topic, policy: required['cleanup.policy']?.toString(), batchBytesMin }
+  /** Returns the overrides that take effect, or undefined for an ordinary topic. */
+  #protect(name: string, overrides: TopicOverrides) {
+    const topic = findInternal(this.#table, name)
+    if (!topic && name !== SCHEMAS_TOPIC) return undefined
+    const required: Record<string, string | number> = topic
+      ? configsOf(topic, this.#config)
+      : SCHEMAS_TOPIC_CONFIGS
+    const batchBytesMin = Number(required['max.message.bytes'] ?? this.#config.value('message.max.bytes'))
+    const effective = new Map([...overrides, ...FIXED_SETTINGS].filter(([setting]) => !isUnsafe(setting)))
+    if (required['cleanup.policy']) effective.set('cleanup.policy', String(required['cleanup.policy']))
+    if (Number(effective.get('max.message.bytes')) < batchBytesMin) effective.delete('max.message.bytes')
+    return { topic, effective, batchBytesMin }
+  }
 }
 
 /** Returns whether a topic's own setting could refuse valid records, or acknowledge them before a sync. */

@@ -42,10 +42,10 @@ export interface ConfigAlterationsOptions {
   cluster: Cluster
   logLevels: { alter(operations: readonly Operation[], validateOnly: boolean): void }
   ignored: IgnoredSettings
-  /**
-   * Returns whether the partitions of a topic would not obey a setting, to protect the brokers' own state.
-   */
-  isOverridden(topic: string, setting: string, value: string): boolean
+  protection: {
+    /** Throws if the partitions of a topic would ignore a new setting, to protect the brokers' own state. */
+    requireEffective(topic: string, wanted: Settings, present: Settings): void
+  }
   /** The certificates of the listeners with TLS. */
   certificates: {
     /** Rejects if the certificates in the settings cannot be used. */
@@ -176,13 +176,7 @@ export class ConfigAlterations {
     }
     requireCompaction(name, overrides)
     const present = cluster.metadata.configsOf(ConfigResource.TOPIC, name)
-    // What is stored already may stay, or no other setting of the topic could change.
-    for (const [setting, value] of overrides)
-      if (value !== present.get(setting) && this.#options.isOverridden(name, setting, value))
-        throw new KafkaError(
-          'INVALID_CONFIG',
-          `${setting}=${value} would have no effect: ${name} holds state of the brokers, and never loses or refuses its records. Leave this setting out`,
-        )
+    this.#options.protection.requireEffective(name, overrides, present)
     requireTierRules({ name, present, wanted: overrides }, settings, cluster.metadata)
     return requireEnforceable(overrides, cluster.metadata)
   }

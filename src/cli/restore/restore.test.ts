@@ -13,6 +13,7 @@ import { commitOffsets, fetchCommitted } from '../../client/group-offsets.ts'
 import { Producer } from '../../client/producer.ts'
 import { TransactionalProducer } from '../../client/records/transactional-producer.ts'
 import { createTopics, deleteTopics } from '../../client/topics.ts'
+import { ConfigResource } from '../../cluster/metadata/metadata.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { isPasswordOf } from '../../security/credentials.ts'
 import { SERVICES } from '../../services/index.ts'
@@ -351,6 +352,16 @@ test('schemas come back once, and the ids of later ones are not used again', () 
       await createPlain(scene, '_schemas', new Map([['cleanup.policy', 'compact']]))
       const { client } = scene.cluster
       await client.requireTopic('_schemas')
+      // A stored setting that CreateTopics refuses must not stop the restore.
+      const { admin } = [...scene.cluster.brokers.values()]
+        .map(one => one.context.cluster)
+        .find(one => one.isController)!
+      await admin.alterConfigs(
+        ConfigResource.TOPIC,
+        '_schemas',
+        () => new Map([['retention.ms', '1']]),
+        false,
+      )
       const record = (key: string, value: string | null) => ({
         key: Buffer.from(key),
         value: value === null ? null : Buffer.from(value),
