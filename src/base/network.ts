@@ -23,6 +23,10 @@ export function canonicalName(name: string): string {
   return name.toLowerCase().replace(/\.$/, '')
 }
 
+/** The size of the first read from an accepted connection, and that of later ones unless they are limited. */
+export const READ_BYTES_MIN = 8 << 10
+export const READ_BYTES_MAX = 256 << 10
+
 export interface Connection {
   readonly local: Address
   readonly remote: Address
@@ -52,6 +56,11 @@ export interface Connection {
    */
   pause(): void
   resume(): void
+  /**
+   * Limits the chunks of an accepted connection from the next one on. Call it during `data`. A connection
+   * with TLS lacks this, because Node reads up to 64 KiB for it.
+   */
+  limitNextRead?(bytes: number): void
   /** Lets TCP ask after this time without traffic whether the peer lives, instead of after a minute. */
   keepAlive?(idleMs: number): void
   /**

@@ -95,6 +95,18 @@ test('small responses arrive in order while the socket fills up and empties', as
   expect(connection.sendProgress).toBe(sizeOf(sent))
 })
 
+test('the first read is small, and the owner of a connection limits the next ones', async () => {
+  const server = await serve(undefined, undefined, from => from.limitNextRead!(5_000))
+  const socket = await dial(server.listener.address.port)
+  const bytes = Buffer.alloc(20_000, 'abcdefg')
+  socket.write(bytes)
+  const { received } = server.logOf(await firstServed(server))
+  await until(() => sizeOf(received) === bytes.length)
+  expect(received[0]!.length).toBeLessThanOrEqual(8 << 10)
+  expect(received.slice(1).filter(chunk => chunk.length > 5_000)).toEqual([])
+  expect(Buffer.concat(received).equals(bytes)).toBe(true)
+})
+
 test('all connections read into one buffer with this version of Node', async () => {
   const memory = new Set<ArrayBufferLike>()
   const server = await serve(undefined, undefined, (_from, bytes) => memory.add(bytes.buffer))

@@ -10,7 +10,15 @@ import { writeSync } from 'node:fs'
 import { createServer, connect as dial, type Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
 import { guardEvents, guardScheduler, type OnFault, runGuarded } from '../connection-fault.ts'
-import type { Address, Connection, ConnectionEvents, Listener, Network } from '../network.ts'
+import {
+  type Address,
+  type Connection,
+  type ConnectionEvents,
+  type Listener,
+  type Network,
+  READ_BYTES_MAX,
+  READ_BYTES_MIN,
+} from '../network.ts'
 import type { TlsClient, TlsServer } from '../tls.ts'
 import { bindAddressOf, DIAL_OPTIONS, ipAddressesOf } from './name-cache.ts'
 import { addressesOf } from './node-address.ts'
@@ -26,7 +34,6 @@ import { adoptSecured, channelBindingOf, serveWithTls } from './tls-connection.t
 
 const BACKLOG = 1_024
 const KEEP_ALIVE_MS = 60_000
-const READ_BYTES = 256 << 10
 /**
  * Buffers with fewer bytes than this are joined into one buffer before they are sent. Copying them takes less
  * time than passing each of them to the system call separately.
@@ -155,12 +162,18 @@ export class NodeNetwork implements Network {
   ): void {
     // A socket without a remote address belongs to a connection that has already been closed.
     if (accepted.remoteAddress === undefined) return void accepted.destroy()
-    this.#readBuffer ??= Buffer.allocUnsafeSlow(READ_BYTES)
+    this.#readBuffer ??= Buffer.allocUnsafeSlow(READ_BYTES_MAX)
     let events: ConnectionEvents | undefined
-    const socket = readInto(accepted, this.#readBuffer, bytes => events?.data(bytes))
+    let readBytes = READ_BYTES_MAX
+    const socket = readInto(accepted, {
+      buffer: this.#readBuffer,
+      nextBytes: () => (events ? readBytes : READ_BYTES_MIN),
+      receive: bytes => events?.data(bytes),
+    })
     inheritGuard(socket, accepted)
     const onClose = () => events!.close()
     const connection: Connection = new NodeConnection(socket)
+    connection.limitNextRead = bytes => (readBytes = Math.min(bytes, READ_BYTES_MAX))
     connection.startTls = tls => {
       // No authority begins without TLS, so no challenge is answered here.
       if (!acceptors.has(tls)) acceptors.set(tls, new TlsAcceptor(tls, [], null))

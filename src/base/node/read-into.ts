@@ -34,11 +34,18 @@ export function isOfNode(socket: Socket): boolean {
   return handleOf(socket) !== undefined
 }
 
+export interface SocketReader {
+  readonly buffer: Buffer
+  /** Returns how much of the buffer the next read may fill. Called at once, and after each read. */
+  readonly nextBytes: () => number
+  readonly receive: (bytes: Buffer) => void
+}
+
 /**
  * Returns a socket for an accepted connection without TLS that reads into `buffer`. It is a new socket with
  * the handle of the accepted one, or else the accepted one itself. In both cases, it is not paused.
  */
-export function readInto(accepted: Socket, buffer: Buffer, receive: (bytes: Buffer) => void): Socket {
+export function readInto(accepted: Socket, { buffer, nextBytes, receive }: SocketReader): Socket {
   const handle = handleOf(accepted)
   if (!handle) return accepted.on('data', receive).resume()
   if (handle.reading) {
@@ -49,7 +56,14 @@ export function readInto(accepted: Socket, buffer: Buffer, receive: (bytes: Buff
     receive(buffer.subarray(0, length))
     return true
   }
-  const options = { handle, onread: { buffer, callback }, readable: true, writable: true, manualStart: true }
+  let window = buffer
+  const nextWindow = () => {
+    const bytes = nextBytes()
+    if (bytes !== window.length) window = buffer.subarray(0, bytes)
+    return window
+  }
+  const onread = { buffer: nextWindow, callback }
+  const options = { handle, onread, readable: true, writable: true, manualStart: true }
   const socket = new Socket(options as unknown as SocketConstructorOpts)
   ;(accepted as unknown as Internals)._handle = null
   accepted.destroy()
