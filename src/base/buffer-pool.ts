@@ -54,7 +54,7 @@ export class BufferPool {
   }
 
   /** Returns a reference to a buffer of at least `bytes` bytes. The buffer may still contain old data. */
-  acquire(bytes: number): BufferRef {
+  acquire(bytes: number): PooledBufferRef {
     const size = classOf(bytes)
     const list = this.#free.get(size)
     if (list && list.buffers.length > 0) {
@@ -112,7 +112,7 @@ export class BufferPool {
   }
 }
 
-class PooledBufferRef implements BufferRef {
+export class PooledBufferRef implements BufferRef {
   readonly buffer: Buffer
   readonly #pool: BufferPool
   #references = 1
@@ -120,6 +120,10 @@ class PooledBufferRef implements BufferRef {
   constructor(pool: BufferPool, buffer: Buffer) {
     this.#pool = pool
     this.buffer = buffer
+  }
+
+  get isReleased(): boolean {
+    return this.#references === 0
   }
 
   retain(): void {

@@ -3,15 +3,19 @@
  *
  * The received chunks are copied one after another into slabs, which are large buffers that all connections
  * share. A slab is reused when all requests in it are done, so that receiving a request allocates no memory.
+ * One tiny request that waits keeps its whole slab, so only a limited number of slabs may be kept.
  */
-import type { BufferPool, BufferRef } from './buffer-pool.ts'
+import { type BufferPool, type BufferRef, ownCopyOf, type PooledBufferRef } from './buffer-pool.ts'
 
 const SLAB_BYTES = 256 << 10
+const KEPT_SLABS_MAX = 256
 
 /** Copies received chunks into reusable slabs. */
 export class ReceivedBytes {
   readonly #pool: BufferPool
-  #slab: BufferRef | undefined
+  #slab: PooledBufferRef | undefined
+  /** The earlier slabs that still had references when the current one began. */
+  readonly #kept = new Set<PooledBufferRef>()
   #used = 0
 
   constructor(pool: BufferPool) {
@@ -25,7 +29,7 @@ export class ReceivedBytes {
   keep(chunk: Buffer, start: number): Buffer {
     const bytes = chunk.length - start
     if (!this.#slab || this.#used + bytes > this.#slab.buffer.length) {
-      this.#slab?.release()
+      if (this.#slab) this.#retire(this.#slab)
       this.#slab = this.#pool.acquire(Math.max(SLAB_BYTES, bytes))
       this.#used = 0
     }
@@ -36,6 +40,12 @@ export class ReceivedBytes {
     return buffer.subarray(at, at + bytes)
   }
 
+  /** Returns the frame, or a copy of it if it must not keep a further slab in memory. */
+  unpin(frame: Buffer): Buffer {
+    const wouldPin = this.#kept.size >= KEPT_SLABS_MAX && frame.buffer === this.#slab!.buffer.buffer
+    return wouldPin ? ownCopyOf(frame) : frame
+  }
+
   /**
    * Prevents the slab that contains a frame from being reused. Returns a reference, which the caller must
    * release, or null if the frame is not in the current slab.
@@ -44,5 +54,11 @@ export class ReceivedBytes {
     if (!this.#slab || frame.buffer !== this.#slab.buffer.buffer) return null
     this.#slab.retain()
     return this.#slab
+  }
+
+  #retire(slab: PooledBufferRef): void {
+    slab.release()
+    for (const kept of this.#kept) if (kept.isReleased) this.#kept.delete(kept)
+    if (!slab.isReleased && this.#kept.size < KEPT_SLABS_MAX) this.#kept.add(slab)
   }
 }

@@ -4,6 +4,7 @@ import { FakeConnection } from '../../../test/support/fake-connection.ts'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { BufferPool } from '../../base/buffer-pool.ts'
 import { type LogFields, silentLogger } from '../../base/logger.ts'
+import { READ_BYTES_MAX, READ_BYTES_MIN } from '../../base/network.ts'
 import { ReceivedBytes } from '../../base/received-bytes.ts'
 import { encodeRequest } from '../../protocol/header.ts'
 import { ApiVersions } from '../../protocol/messages/api-versions.ts'
@@ -63,6 +64,7 @@ let desk: Desk
 let memory: RequestMemory
 let scheduler: RequestScheduler
 let pool: BufferPool
+let received: ReceivedBytes
 let lines: LogFields[]
 let counters: CloseCounters
 let responses: ResponseMemory
@@ -74,6 +76,7 @@ beforeEach(() => {
   desk = new Desk()
   memory = new RequestMemory(1 << 20)
   pool = new BufferPool()
+  received = new ReceivedBytes(pool)
   responses = new ResponseMemory(128 << 20)
   limitHits = new LimitHits()
   lines = []
@@ -96,7 +99,7 @@ function open(limits: Partial<ConnectionLimits> = {}, handlers = desk.handlers()
     loginMemory: new RequestMemory(1 << 20),
     scheduler,
     counters,
-    received: new ReceivedBytes(pool),
+    received,
     responses,
     limitHits,
     limits: { ...connectionLimitsOf(config), frameBytesMax, requestBytesMax: 2 * frameBytesMax, ...limits },
@@ -184,6 +187,27 @@ describe('requests', () => {
       expect([peer.isPaused, memory.bytes]).toEqual([false, 0])
     },
   )
+
+  test('are read in large chunks once their client has sent much', () => {
+    const sender = open()
+    send(sender, produce(1, 700_000))
+    expect(sender.peer.nextReadBytes).toBe(READ_BYTES_MAX)
+  })
+
+  test("that wait get no response after the certificate's user is revoked", async () => {
+    const { peer, client } = open(
+      {},
+      desk.handlers().map(one => ({ ...one, waits: true })),
+    )
+    let isRevoked = false
+    client.admitCertificate({ user: 'ann', isRevoked: () => isRevoked })
+    desk.isOpen = false
+    client.receive(apiVersions(1))
+    isRevoked = true
+    desk.answerOne()
+    await clock.settle()
+    expect([peer.sent, peer.isDestroyed]).toEqual([[], true])
+  })
 
   test('are served in order, one at a time', async () => {
     const { peer, client } = open()
@@ -337,7 +361,7 @@ describe('a client is not read', () => {
 
   test('while unfinished requests fill the memory, except for one client, which may finish', async () => {
     memory = new RequestMemory(134_000)
-    const frame = produce(1, 60_000)
+    const frame = produce(1, 70_000)
     const clients = [open(), open(), open()]
     for (const { client } of clients) client.receive(frame.subarray(0, 50_000))
     // The second client's request has filled the memory. From now on, only this client may send the rest of
@@ -355,18 +379,6 @@ describe('a client is not read', () => {
     }
     expect(clients.map(({ peer }) => peer.sent.length)).toEqual([1, 1, 1])
     expect([memory.bytes, memory.large.isExhausted]).toEqual([0, false])
-  })
-
-  test('for a few seconds behind 50 clients that stall, and not for three seconds behind each', async () => {
-    const frame = produce(1, 90_000)
-    const clients = Array.from({ length: 51 }, () => open({ receiveMs: 600_000, idleMs: 600_000 }))
-    for (const { client } of clients) client.receive(frame.subarray(0, 60_000))
-    const { peer, client } = clients.at(-1)!
-    let seconds = 0
-    for (; peer.isPaused; seconds++) await clock.advance(1_000)
-    expect(seconds).toBeLessThan(10)
-    client.receive(frame.subarray(60_000))
-    await peer.answers(1)
   })
 
   test('unless it sends small requests, while large ones fill the memory', async () => {
@@ -389,10 +401,12 @@ describe('a client is not read', () => {
     expect(peer.isPaused).toBe(false)
     const frame = produce(2, 90_000)
     client.receive(frame.subarray(0, 30_000))
-    expect(peer.isPaused).toBe(false) // the client may send the rest of its request
-    client.receive(frame.subarray(30_000))
     expect(peer.isPaused).toBe(true)
     desk.answerOne()
+    await peer.answers(1)
+    expect(peer.isPaused).toBe(false)
+    client.receive(frame.subarray(30_000))
+    expect(peer.isPaused).toBe(true)
     desk.answerOne()
     await peer.answers(2)
     await clock.settle()
@@ -426,7 +440,7 @@ describe('a client is not read', () => {
       client.receive(frame.subarray(0, 10_000))
       if (!peer.isPaused) client.receive(frame.subarray(10_000))
     }
-    expect(desk.begun).toHaveLength(6)
+    expect(desk.begun).toHaveLength(4)
   })
 
   test('but closed when others wait for its large request and it sends only a trickle', async () => {
@@ -448,7 +462,7 @@ describe('a client is not read', () => {
     for (const { client } of [first, second, third]) client.receive(frame.subarray(0, 60_000))
     expect([second.peer.isPaused, third.peer.isPaused]).toEqual([false, true])
     await clock.advance(2_000)
-    second.client.receive(frame.subarray(60_000, 60_001))
+    second.client.receive(frame.subarray(60_000, 70_000))
     await clock.advance(2_500)
     expect(second.peer.isDestroyed).toBe(false)
     await clock.advance(2_000)
@@ -469,6 +483,96 @@ describe('a client is not read', () => {
     peer.take()
     client.drained()
     expect(desk.begun).toEqual([1])
+  })
+})
+
+/** Sends bytes in the chunks that the broker asks for. Returns what is left when the broker stops reading. */
+function send({ peer, client }: ReturnType<typeof open>, bytes: Buffer): Buffer {
+  let left = bytes
+  while (left.length > 0 && !peer.isPaused && !peer.isDestroyed) {
+    const chunk = left.subarray(0, peer.nextReadBytes)
+    left = left.subarray(chunk.length)
+    client.receive(chunk)
+  }
+  return left
+}
+
+describe.each([50, 500])('behind %i clients that stall in requests of 20 MB', count => {
+  const limits = { frameBytesMax: 100 << 20 }
+  let stalled: FakeConnection[]
+  beforeEach(() => {
+    const beginning = Buffer.alloc(100_000)
+    beginning.writeInt32BE(20e6)
+    stalled = range(1, count).map(() => {
+      const sender = open(limits)
+      sender.client.admit({ user: 'mallory' })
+      send(sender, beginning)
+      return sender.peer
+    })
+  })
+
+  test.each([
+    ['a request of another user does not wait', 'ann', 20e6, 0],
+    ['a smaller request of the same user does not wait', 'mallory', 8e6, 0],
+    ['a like request of the same user waits only for the first of them', 'mallory', 20e6, 3],
+  ])('%s', async (_, user, bytes, expectedSeconds) => {
+    const sender = open(limits)
+    sender.client.admit({ user })
+    let seconds = 0
+    for (let left = send(sender, produce(1, bytes)); left.length > 0 && seconds < 60; seconds++) {
+      await clock.advance(1_000)
+      left = send(sender, left)
+    }
+    expect(seconds).toBe(expectedSeconds)
+    await sender.peer.answers(1)
+  })
+
+  test('the memory has room again after 15 seconds', async () => {
+    await clock.advance(15_000)
+    await expect.poll(() => stalled.filter(peer => peer.isPaused && !peer.isDestroyed)).toEqual([])
+    expect(memory.large.isExhausted).toBe(false)
+  })
+})
+
+describe('under memory pressure', () => {
+  test('clients that send slowly but steadily all finish, although one of their address has stalled', async () => {
+    memory = new RequestMemory(40_000)
+    const frame = produce(1, 90_000)
+    send(open(), frame.subarray(0, 50_000))
+    const senders = range(1, 3).map(() => ({ ...open(), position: 0 }))
+    for (let second = 0; second < 80; second++) {
+      for (const sender of senders) {
+        const piece = frame.subarray(sender.position, sender.position + 4_000)
+        sender.position += piece.length - send(sender, piece).length
+      }
+      await clock.advance(1_000)
+    }
+    expect([senders.map(({ peer }) => peer.sent.length), counters.slowRequests]).toEqual([[1, 1, 1], 1])
+  })
+
+  test.each([50, 500])('%i paused connections keep 8 KiB each, beyond a fixed amount', async count => {
+    const large = produce(1, 300_000)
+    const senders = range(1, count).map(() => open())
+    for (const sender of senders) {
+      send(sender, large)
+      await sender.peer.answers(1)
+    }
+    desk.isOpen = false
+    const flood = Buffer.concat([apiVersions(2), large])
+    const keptBytes = senders.reduce((sum, sender) => sum + flood.length - send(sender, flood).length, 0)
+    expect(keptBytes).toBeLessThan(count * READ_BYTES_MIN + memory.bytesMax)
+    for (const { client } of senders) client.closed()
+    expect(memory.readAhead.bytes).toBe(0)
+  })
+
+  test('tiny requests that wait do not keep a slab each', () => {
+    desk.isOpen = false
+    const traffic = Buffer.alloc(200_000)
+    for (let count = 0; count < 400; count++) {
+      open().client.receive(Buffer.concat([apiVersions(1), apiVersions(2)]))
+      received.keep(traffic, 0)
+    }
+    expect(pool.counters.made).toBeLessThan(260)
   })
 })
 
@@ -520,13 +624,14 @@ describe('a muted client', () => {
 
   test('with an unfinished request lets another client finish first', async () => {
     memory = new RequestMemory(134_000)
-    const frame = produce(1, 60_000)
-    const [muted, other, last] = [open(), open(), open()]
-    for (const { client } of [muted, other, last]) client.receive(frame.subarray(0, 50_000))
-    // At first, only the second client may send the rest of its request. When this client is throttled, the
-    // third client may do so instead.
-    other.client.mute(10_000)
-    expect([other.peer.isPaused, last.peer.isPaused]).toEqual([true, false])
+    const frame = produce(2, 70_000)
+    const [first, muted, last] = [open(), open(), open()]
+    muted.client.receive(produce(1))
+    for (const { client } of [first, muted]) client.receive(frame.subarray(0, 50_000))
+    muted.client.mute(10_000)
+    await muted.peer.answers(1)
+    last.client.receive(frame.subarray(0, 50_000))
+    expect([muted.peer.isPaused, last.peer.isPaused]).toEqual([true, false])
     last.client.receive(frame.subarray(50_000))
     await last.peer.answers(1)
   })

@@ -31,11 +31,13 @@ import { isError, isPromise } from '../../base/built-ins.ts'
 import type { Clock } from '../../base/clock.ts'
 import { ConnectionClock } from '../../base/connection-fault.ts'
 import { FrameMemory } from '../../base/frame-memory.ts'
+import { networkOf } from '../../base/ip-address.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Address, Connection } from '../../base/network.ts'
 import type { ReceivedBytes } from '../../base/received-bytes.ts'
 import { clipped } from '../../protocol/errors.ts'
 import { FrameAssembler } from '../../protocol/frame.ts'
+import { ownerOf } from '../../security/authorizer.ts'
 import type { UserIdentity } from '../../security/credentials.ts'
 import type { Login } from '../../security/sasl/mechanism.ts'
 import { ANONYMOUS, type ClientSoftware, type Held, type LoginDialog, type Session } from '../context.ts'
@@ -56,12 +58,14 @@ import {
   ConnectionWatch,
   type WatchedConnection,
 } from './connection-watch.ts'
+import { ReadWindow } from './read-window.ts'
 import type { RequestMemory } from './request-memory.ts'
 import type { ResponseMemory } from './response-memory.ts'
 
 const SIZE_BYTES = 4
 /** The assembler copies what it is given, and may stop again after one request. */
 const BACKLOG_STEP_BYTES = 16 << 10
+const REVOKED = 'the user of the certificate was revoked'
 const NO_FRAME = Buffer.alloc(0)
 const UNKNOWN_SOFTWARE: ClientSoftware = { name: 'unknown', version: 'unknown' }
 
@@ -136,6 +140,7 @@ export class ClientConnection implements Session, WatchedConnection {
   readonly #connection: Connection
   readonly #frameMemory: FrameMemory
   readonly #assembler: FrameAssembler
+  readonly #readWindow: ReadWindow
   readonly #waiters: ConnectionWaiters
   /** The requests in order of arrival. The first `#started` of them have started. */
   #slots: Slot[] = []
@@ -166,6 +171,7 @@ export class ClientConnection implements Session, WatchedConnection {
   software: ClientSoftware = UNKNOWN_SOFTWARE
   roundTripMs: number | undefined
   #firstRequestAt: number | undefined
+  #isAdmitted: boolean
   #certificateLogin: Login | undefined
 
   constructor(options: ConnectionOptions) {
@@ -180,10 +186,11 @@ export class ClientConnection implements Session, WatchedConnection {
     this.clientHost = `/${connection.remote.host}`
     this.clientPort = connection.remote.port
     this.#frameMemory = new FrameMemory(options.pool, options.received)
+    this.#readWindow = new ReadWindow(options.memory)
     this.#assembler = new FrameAssembler({
       frameBytesMax: limits.frameBytesMax,
       frameBytesMin: options.gate && 1, // an old client sends the messages of a login without a header
-      deliver: frame => this.#accept(frame),
+      deliver: frame => this.#accept(options.received.unpin(frame)),
       mayBegin: bytes => !this.isClosed && this.#requests.mayBegin(bytes),
       allocate: bytes => this.#frameMemory.allocate(bytes),
       keep: (chunk, start) => options.received.keep(chunk, start),
@@ -199,6 +206,7 @@ export class ClientConnection implements Session, WatchedConnection {
     })
     this.#watch = new ConnectionWatch(this.#clock, limits, this)
     this.login = options.gate
+    this.#isAdmitted = !options.gate
     if (!options.gate) return
     this.#assembler.frameBytesMax = limits.loginFrameBytesMax
     this.#assembler.limit = 'sasl.server.max.receive.size'
@@ -216,6 +224,7 @@ export class ClientConnection implements Session, WatchedConnection {
   admit({ user, userId }: UserIdentity): void {
     this.user = user
     this.userId = userId
+    this.#isAdmitted = true
     this.#assembler.frameBytesMax = this.#options.limits.frameBytesMax
     this.#assembler.limit = 'socket.request.max.bytes'
     if (!this.login || this.isClosed) return
@@ -235,6 +244,9 @@ export class ClientConnection implements Session, WatchedConnection {
       memory,
       limitHits,
       mute: this.#mute,
+      clock: this.#clock,
+      owner: () => ownerOf(this.user) ?? `/${networkOf(this.#connection.remote.host)}`,
+      evict: () => this.#evict(),
       resume: () => this.#resumeIfRoom(),
       isBlocked: () => this.#isBlocked,
     })
@@ -263,12 +275,12 @@ export class ClientConnection implements Session, WatchedConnection {
     return this.#slots.length > 0
   }
 
-  get isWaitedFor(): boolean {
-    return this.#requests.isWaitedFor
+  get declaredBytes(): number {
+    return this.#assembler.declaredBytes
   }
 
-  get holdsUpOthers(): boolean {
-    return this.#requests.holdsUpOthers
+  get requests(): WatchedConnection['requests'] {
+    return this.#requests
   }
 
   get isPaused(): boolean {
@@ -310,6 +322,15 @@ export class ClientConnection implements Session, WatchedConnection {
     }
     const leftBytes = this.#assemble(chunk)
     if (leftBytes > 0) this.#backlog = Buffer.from(chunk.subarray(-leftBytes))
+    if (!this.isClosed) this.#limitNextRead(chunk.length, leftBytes)
+  }
+
+  #limitNextRead(readBytes: number, backlogBytes: number): void {
+    if (this.#isAdmitted) this.#readWindow.afterRead(readBytes, backlogBytes)
+    // The rest of a request needs no window, as long as a read at most doubles the memory that is counted.
+    const { pendingBytes, declaredBytes } = this.#assembler
+    const restBytes = Math.max(0, Math.min(declaredBytes - pendingBytes, pendingBytes))
+    this.#connection.limitNextRead?.(this.#readWindow.bytes + restBytes)
   }
 
   /** Cuts a chunk into requests, and returns how many of its bytes must wait. */
@@ -317,7 +338,7 @@ export class ClientConnection implements Session, WatchedConnection {
     const now = this.#options.clock.mono()
     this.#busySince = now
     this.#watch.lastActivity = now
-    if (this.#assembler.pendingBytes === 0) this.#watch.unfinishedSince = now
+    if (this.#assembler.pendingBytes === 0) this.#watch.beginRequest()
     let leftBytes = 0
     try {
       leftBytes = this.#assembler.push(chunk)
@@ -328,7 +349,7 @@ export class ClientConnection implements Session, WatchedConnection {
     if (!this.#requests.measureUnfinished(this.#assembler) || leftBytes > 0) this.#pause()
     else if (this.#assembler.pendingBytes > 0 && this.#options.scheduler.isOverrun(now))
       this.#readInNextTurn()
-    else if (this.#requests.isWaitedFor) this.#watch.hurry()
+    this.#watch.hurry()
     return leftBytes
   }
 
@@ -369,7 +390,7 @@ export class ClientConnection implements Session, WatchedConnection {
       receivedAt: this.#watch.lastActivity,
     })
     this.#requests.add(frame.length)
-    this.#watch.unfinishedSince = this.#watch.lastActivity
+    this.#watch.beginRequest()
     this.#startNext()
     if (!this.#isPaused && !this.#requests.mayRead()) this.#pause()
   }
@@ -426,7 +447,7 @@ export class ClientConnection implements Session, WatchedConnection {
 
   #start(slot: Slot): void {
     try {
-      if (this.#certificateLogin?.isRevoked?.()) throw new Error('the user of the certificate was revoked')
+      if (this.#certificateLogin?.isRevoked?.()) throw new Error(REVOKED)
       const answer = this.#options.dispatcher.dispatch(slot.frame, this, slot.ref, slot)
       if (!slot.handler?.keepsFrame) releaseFrame(slot)
       if (isPromise(answer)) {
@@ -470,6 +491,7 @@ export class ClientConnection implements Session, WatchedConnection {
   }
 
   #finish(slot: Slot, answer: EncodedResponse): void {
+    if (slot.handler?.waits && this.#certificateLogin?.isRevoked?.()) this.#refuse(new Error(REVOKED))
     if (this.isClosed) {
       this.#settle(slot)
       return
@@ -526,6 +548,7 @@ export class ClientConnection implements Session, WatchedConnection {
 
   #resumeIfRoom(): void {
     if (this.isDisconnected) this.#clock.soon(() => this.disconnected())
+    this.#watch.hurry()
     if (!this.#isPaused || this.isClosed || this.#isEnding || this.#mute.isOn) return
     if (!this.#requests.mayResume()) {
       this.#requests.waitForRoom()
@@ -533,7 +556,7 @@ export class ClientConnection implements Session, WatchedConnection {
     }
     this.#isPaused = false
     this.#watch.resumed(this.#options.clock.mono() - this.#pausedAt)
-    if (this.#requests.isWaitedFor) this.#watch.hurry()
+    this.#watch.hurry()
     // Not at once: the caller may be another connection, in the middle of a chunk in the shared slab.
     if (this.#backlog) this.#clock.soon(() => this.#readBacklog())
     else this.#connection.resume()
@@ -550,7 +573,6 @@ export class ClientConnection implements Session, WatchedConnection {
   mute(ms: number): void {
     if (this.isClosed || this.#isEnding) return
     this.#mute.extend(ms)
-    this.#requests.standBack()
     this.#pause()
   }
 
@@ -580,6 +602,15 @@ export class ClientConnection implements Session, WatchedConnection {
       'closing a connection',
     )
     this.destroy()
+  }
+
+  /** Waits for a turn, because thousands of connections may be evicted together. */
+  #evict(): void {
+    this.#requests.leaveLine()
+    this.#options.scheduler
+      .nextTurn(flowOf('', this))
+      .then(() => this.isClosed || this.closeFor('slowRequests'))
+      .catch(error => this.#refuse(error))
   }
 
   closeFor(reason: CloseReason): void {
@@ -635,6 +666,7 @@ export class ClientConnection implements Session, WatchedConnection {
     this.#responses.close()
     this.#assembler.clear()
     this.#frameMemory.close()
+    this.#readWindow.close()
     this.#requests.close()
     this.#waiters.end()
     this.#options.gate?.closed()

@@ -6,11 +6,13 @@
  * Invariants:
  *
  * - A client cannot park memory behind a request that waits: little is read ahead of what can start.
- * - A connection without requests may always send a small one, whatever the others hold.
+ * - A connection without requests may always send one of a few KiB, whatever the others hold.
  */
+import type { Clock } from '../../base/clock.ts'
 import type { LimitHits } from '../requests/limit-hits.ts'
 import type { ConnectionLimits } from './connection-limits.ts'
 import type { ConnectionMute } from './connection-mute.ts'
+import type { Claim } from './overdraft.ts'
 import type { RequestMemory } from './request-memory.ts'
 
 export interface ConnectionRequestsOptions {
@@ -18,6 +20,11 @@ export interface ConnectionRequestsOptions {
   memory: RequestMemory
   limitHits: LimitHits
   mute: ConnectionMute
+  clock: Clock
+  /** Returns the owner of the connection's claims to an overdraft. */
+  owner: () => string
+  /** Closes the connection, because its request has waited behind others of its owner that stall. */
+  evict: () => void
   /** Called when the shared request memory might have room again. */
   resume: () => void
   /** Returns whether a further request would have to wait for an earlier one. */
@@ -69,6 +76,8 @@ export class ConnectionRequests {
    */
   #unfinishedBytes = 0
   #declaredBytes = 0
+  /** Exists from when the unfinished request finds the memory full until it is complete. */
+  #claim: Claim | undefined
 
   constructor(options: ConnectionRequestsOptions) {
     this.#options = options
@@ -93,15 +102,14 @@ export class ConnectionRequests {
     this.#bytes += bytes
     const { memory } = this.#options
     const part = memory.partOf(bytes)
-    // A large request stays counted. Otherwise the memory would look free for a moment, and wake all others.
     if (part === memory.large) this.#largeRequests++
-    else this.#setUnfinished(0)
+    // What has arrived stays counted. Otherwise the memory would look free for a moment, and wake all others.
     const takenBytes = this.#unfinishedBytes
     this.#unfinishedBytes = 0
-    part.addComplete(bytes, takenBytes)
+    memory.overdraftOf(bytes).addComplete(bytes)
+    this.#removeClaim()
+    part.take(bytes - takenBytes)
     if (this.#count > IN_FLIGHT_MIN) memory.small.take(QUEUED_BYTES)
-    // Otherwise a client that begins its next request in the same chunk would keep the right for ever.
-    this.standBack()
   }
 
   remove(bytes: number): void {
@@ -115,7 +123,8 @@ export class ConnectionRequests {
     const { memory } = this.#options
     const part = memory.partOf(bytes)
     if (part === memory.large) this.#largeRequests--
-    part.removeComplete(bytes)
+    part.give(bytes)
+    memory.overdraftOf(bytes).addComplete(-bytes)
   }
 
   /**
@@ -125,7 +134,6 @@ export class ConnectionRequests {
   measureUnfinished(request: UnfinishedRequest): boolean {
     this.#declaredBytes = request.declaredBytes
     this.#setUnfinished(request.pendingBytes > SMALL_BYTES_MAX ? request.heldBytes : 0)
-    if (this.#unfinishedBytes === 0) this.standBack()
     return this.#hasRoom()
   }
 
@@ -157,30 +165,30 @@ export class ConnectionRequests {
     this.#part.whenRoom(this.#options.resume)
   }
 
-  /**
-   * Whether other connections wait until this one has completed its large request. If the memory for large
-   * requests is full, only one connection at a time may complete such a request.
-   */
-  get isWaitedFor(): boolean {
-    const { large } = this.#options.memory
-    return this.#unfinishedBytes > 0 && large.isExhausted && large.isFinisher(this)
+  /** Whether the unfinished request occupies memory that is full. */
+  get holdsScarceMemory(): boolean {
+    return this.#unfinishedBytes > 0 && this.#part.isExhausted
   }
 
-  /** Like `isWaitedFor`, but only if another connection is paused right now. */
+  get hasOverdraft(): boolean {
+    return this.#claim?.isGranted === true
+  }
+
+  /** Whether other requests wait for the overdraft that the unfinished one has. */
   get holdsUpOthers(): boolean {
-    return this.isWaitedFor && this.#options.memory.large.hasWaiters
+    return this.#claim !== undefined && this.holdsScarceMemory && this.#overdraft.holdsUpOthers(this.#claim)
   }
 
   /**
-   * Gives up the right to complete a large request although the memory is full. Another connection can then
-   * get this right.
+   * Stops waiting for an overdraft, because the connection could not use it now. One that was granted is
+   * kept: the request may have filled its memory already.
    */
-  standBack(): void {
-    this.#options.memory.large.hasFinished(this)
+  leaveLine(): void {
+    if (!this.hasOverdraft) this.#removeClaim()
   }
 
   onStalled(): void {
-    this.#options.memory.large.onStalled(this)
+    if (this.#claim) this.#overdraft.onStalled(this.#claim, this.#options.clock.mono())
   }
 
   /**
@@ -189,15 +197,26 @@ export class ConnectionRequests {
    */
   close(): void {
     const { memory, resume } = this.#options
+    this.#removeClaim()
     this.#setUnfinished(0)
-    this.standBack()
     memory.small.forget(resume)
     memory.large.forget(resume)
   }
 
   #setUnfinished(bytes: number): void {
-    this.#options.memory.large.take(bytes - this.#unfinishedBytes)
+    const growth = bytes - this.#unfinishedBytes
     this.#unfinishedBytes = bytes
+    this.#options.memory.partOf(this.#declaredBytes).take(growth)
+  }
+
+  #removeClaim(): void {
+    const claim = this.#claim
+    this.#claim = undefined
+    if (claim) this.#overdraft.remove(claim)
+  }
+
+  get #overdraft() {
+    return this.#options.memory.overdraftOf(this.#declaredBytes)
   }
 
   /**
@@ -206,7 +225,8 @@ export class ConnectionRequests {
    */
   get #part() {
     const { memory } = this.#options
-    return this.#unfinishedBytes > 0 || this.#largeRequests > 0 ? memory.large : memory.small
+    if (this.#unfinishedBytes > 0) return memory.partOf(this.#declaredBytes)
+    return this.#largeRequests > 0 ? memory.large : memory.small
   }
 
   #hasRoom(): boolean {
@@ -216,14 +236,21 @@ export class ConnectionRequests {
     if (this.#count === 1 && !isReading && this.#options.isBlocked()) return true
     const isAhead = isReading || (this.#count > 1 && this.#bytes > READ_AHEAD_BYTES)
     if (isAhead && this.#options.isBlocked()) {
-      this.standBack()
+      this.leaveLine()
       return false
     }
     return !this.#part.isExhausted || this.#mayFinish()
   }
 
   #mayFinish(): boolean {
-    const { memory, mute } = this.#options
-    return this.#unfinishedBytes > 0 && !mute.isOn && memory.large.mayFinish(this, this.#declaredBytes)
+    const { mute, clock, owner, resume: onGranted, evict } = this.#options
+    // An earlier request could get the connection throttled, and the overdraft would lie idle meanwhile.
+    if (this.#unfinishedBytes === 0 || this.#count > 0 || mute.isOn) return false
+    if (!this.#claim) {
+      const bytes = this.#declaredBytes
+      this.#claim = { owner: owner(), bytes, sinceMs: clock.mono(), isGranted: false, onGranted, evict }
+      this.#overdraft.add(this.#claim)
+    }
+    return this.#claim.isGranted
   }
 }

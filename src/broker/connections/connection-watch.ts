@@ -7,14 +7,16 @@
  */
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { ConnectionLimits } from './connection-limits.ts'
+import type { ConnectionRequests } from './connection-requests.ts'
 
 /**
- * The longest time that may pass between two pieces of a request while other connections wait until this
- * request is complete. After that, the broker closes the connection.
+ * A request for which others wait must arrive in steps of a tenth, each within this time. A slower one would
+ * miss the 30 s after which clients give up by default.
  */
-const WAITED_FOR_MS = 3_000
-/** The longest time for which others wait for one request, however steadily it arrives. */
-const HOLD_UP_MS = 10_000
+const STEP_MS = 3_000
+const STEPS = 10
+/** The longest time without any byte of a request that occupies memory which is full. */
+const SILENT_MS = 10_000
 /**
  * The lowest average rate, in bytes per millisecond, at which a large request may arrive. For each 16 bytes
  * that have arrived, the request gets one more millisecond in addition to `receiveMs`.
@@ -41,13 +43,9 @@ export interface WatchedConnection {
   readonly unfinishedBytes: number
   /** Whether any request waits to be served or answered. */
   readonly hasRequests: boolean
-  /**
-   * Whether other connections cannot complete their large requests until this connection has completed its
-   * own.
-   */
-  readonly isWaitedFor: boolean
-  /** Whether such a connection is paused right now. */
-  readonly holdsUpOthers: boolean
+  /** The size that the incomplete request declares. */
+  readonly declaredBytes: number
+  readonly requests: Pick<ConnectionRequests, 'holdsScarceMemory' | 'hasOverdraft' | 'holdsUpOthers'>
   /** Whether the broker has stopped reading from the connection because a limit is reached. */
   readonly isPaused: boolean
   /** Whether the client is throttled. */
@@ -66,14 +64,16 @@ export class ConnectionWatch {
   #stalledSince: number
   #sendProgress = 0
   #isHurried = false
-  #holdsUpSince: number | undefined
+  /** How much of the unfinished request had arrived when its current step began, and the time since then. */
+  #stepBytes = 0
+  #stepMs = 0
   /** The time at which bytes last arrived or a response was last sent. */
   lastActivity: number
   /**
    * The time at which the first byte of the unfinished request arrived. If the broker pauses reading, the
    * length of the pause is added to this time.
    */
-  unfinishedSince: number
+  #unfinishedSince: number
 
   constructor(clock: Clock, limits: ConnectionLimits, connection: WatchedConnection) {
     this.#clock = clock
@@ -82,7 +82,7 @@ export class ConnectionWatch {
     const now = clock.mono()
     this.#stalledSince = now
     this.lastActivity = now
-    this.unfinishedSince = now
+    this.#unfinishedSince = now
     this.#timer = this.#schedule()
   }
 
@@ -90,12 +90,17 @@ export class ConnectionWatch {
     this.#timer.cancel()
   }
 
-  /**
-   * Checks the connection more often from now on, because other connections wait until its request has
-   * arrived.
-   */
+  /** Starts the time limits for the next request. */
+  beginRequest(): void {
+    this.#unfinishedSince = this.lastActivity
+    this.#stepBytes = 0
+    this.#stepMs = 0
+  }
+
+  /** Checks the connection more often while its request has an overdraft, for which others may wait. */
   hurry(): void {
-    if (this.#isHurried) return
+    if (this.#isHurried || !this.#connection.requests.hasOverdraft) return
+    this.#stepBytes = this.#connection.unfinishedBytes
     this.#isHurried = true
     this.#timer.cancel()
     this.#timer = this.#schedule()
@@ -106,37 +111,48 @@ export class ConnectionWatch {
    * the connection.
    */
   resumed(pausedMs: number): void {
-    this.unfinishedSince += pausedMs
+    this.#unfinishedSince += pausedMs
     this.lastActivity = this.#clock.mono()
   }
 
   #schedule(): Timer {
     const { idleMs, stalledMs, receiveMs } = this.#limits
-    const hurriedMs = this.#isHurried ? WAITED_FOR_MS / 3 : idleMs
+    const hurriedMs = this.#isHurried ? STEP_MS / 3 : idleMs
     const delayMs = Math.min(stalledMs / 3, receiveMs / 3, idleMs, hurriedMs)
-    return this.#clock.after(delayMs, () => this.#check(), 'connection-watch')
+    return this.#clock.after(delayMs, () => this.#check(delayMs), 'connection-watch')
   }
 
-  #check(): void {
+  #check(elapsedMs: number): void {
     this.#connection.measureUnread()
-    const reason = this.#findReasonToClose(this.#clock.mono())
+    const reason = this.#hasMissedStep(elapsedMs)
+      ? 'slowRequests'
+      : this.#findReasonToClose(this.#clock.mono())
     if (reason) {
       this.#connection.closeFor(reason)
       return
     }
-    this.#isHurried &&= this.#connection.isWaitedFor
+    this.#isHurried = this.#connection.requests.hasOverdraft
     this.#timer = this.#schedule()
+  }
+
+  /** Adds up the intervals of the checks, so that time in which the broker itself stood still is left out. */
+  #hasMissedStep(elapsedMs: number): boolean {
+    const { unfinishedBytes, declaredBytes, requests } = this.#connection
+    const isWaitedFor = this.#isHurried && requests.holdsUpOthers
+    if (isWaitedFor && unfinishedBytes - this.#stepBytes < declaredBytes / STEPS) {
+      this.#stepMs += elapsedMs
+    } else {
+      this.#stepBytes = unfinishedBytes
+      this.#stepMs = 0
+    }
+    return this.#stepMs >= STEP_MS
   }
 
   #findReasonToClose(now: number): CloseReason | undefined {
     const { idleMs, stalledMs, receiveMs } = this.#limits
-    const { pendingBytes, sendProgress, unfinishedBytes, isWaitedFor } = this.#connection
+    const { pendingBytes, sendProgress, unfinishedBytes, requests } = this.#connection
     if (pendingBytes === 0 || sendProgress !== this.#sendProgress) this.#stalledSince = now
     this.#sendProgress = sendProgress
-    this.#holdsUpSince = this.#connection.holdsUpOthers
-      ? Math.max(this.#holdsUpSince ?? now, this.unfinishedSince)
-      : undefined
-    if (now - (this.#holdsUpSince ?? now) >= HOLD_UP_MS) return 'slowRequests'
     if (this.#connection.isMuted) {
       this.#stalledSince = now
       this.lastActivity = now
@@ -144,9 +160,9 @@ export class ConnectionWatch {
     }
     if (now - this.#stalledSince >= stalledMs) return 'stalled'
     if (unfinishedBytes > 0 && !this.#connection.isPaused) {
-      const deadline = this.unfinishedSince + receiveMs + unfinishedBytes / BYTES_PER_MS_MIN
-      const isHoldingUp = isWaitedFor && now - this.lastActivity >= WAITED_FOR_MS
-      return isHoldingUp || now >= deadline ? 'slowRequests' : undefined
+      const deadline = this.#unfinishedSince + receiveMs + unfinishedBytes / BYTES_PER_MS_MIN
+      const isInTheWay = requests.holdsScarceMemory && now - this.lastActivity >= SILENT_MS
+      return isInTheWay || now >= deadline ? 'slowRequests' : undefined
     }
     return !this.#connection.hasRequests && now - this.lastActivity >= idleMs ? 'idle' : undefined
   }

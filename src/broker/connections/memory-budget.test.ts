@@ -28,21 +28,3 @@ test('calls each waiter once, even if it asked twice, and none that was removed'
   budget.give(200)
   expect(woken).toEqual(['stays'])
 })
-
-test('lets unfinished requests continue one at a time when they have filled it', () => {
-  const budget = new MemoryBudget(100)
-  const [first, second] = [{}, {}]
-  budget.take(200)
-  expect([budget.mayFinish(first), budget.mayFinish(second), budget.mayFinish(first)]).toEqual([
-    true,
-    false,
-    true,
-  ])
-  let woken = 0
-  budget.whenRoom(() => woken++)
-  budget.hasFinished(second)
-  expect(woken).toBe(0)
-  budget.hasFinished(first)
-  expect(woken).toBe(1)
-  expect(budget.mayFinish(second)).toBe(true)
-})

@@ -1,6 +1,6 @@
 /** Attacks with streams that are not Kafka frames, and with requests that only brokers may send. */
 import { connect } from 'node:net'
-import { sleep } from '../../../compat-tests/support/process.ts'
+import { sleep, until } from '../../../compat-tests/support/process.ts'
 import { forEachConcurrently } from '../../../src/base/semaphore.ts'
 import { handlers } from '../../../src/broker/handlers/index.ts'
 import { ErrorCode } from '../../../src/protocol/errors.ts'
@@ -51,6 +51,25 @@ async function announce(target: Target): Promise<string[]> {
   const closed = probes.filter(probe => probe.isClosed).length
   for (const probe of probes) probe.close()
   return closed > 0 ? [`${closed} of them were closed too early`] : []
+}
+
+/** 500 clients stop after a third of a huge request. Another one of the same address sends large requests. */
+async function stall(target: Target): Promise<string[]> {
+  const start = Buffer.concat([number(4, 90e6), Buffer.alloc(30e6)])
+  const probes = await Promise.all(Array.from({ length: 500 }, () => target.probe()))
+  for (const probe of probes) probe.send(start)
+  await sleep(1_000)
+  const request = formOf(ApiVersions, 0, new PlausibleValues(target.random)).bytes
+  const problems: string[] = []
+  try {
+    for (const bytes of [50e3, 1e6, 8e6])
+      if ((await target.answerTo(framed(Buffer.concat([request], bytes)))) === 'closed')
+        problems.push(`a request of ${bytes} bytes was refused`)
+    await until('the stalled clients to be closed', () => probes.every(probe => probe.isClosed), 60_000)
+  } finally {
+    for (const probe of probes) probe.socket.destroy()
+  }
+  return problems
 }
 
 /**
@@ -154,6 +173,7 @@ async function fetchAsReplica(target: Target): Promise<string[]> {
 export const framing: readonly Attack[] = [
   { name: 'streams that are not frames are closed at once', play: target => mustClose(target, streams) },
   { name: 'no memory is reserved for an announced size', play: announce },
+  { name: 'clients that stall in huge requests hold up nobody', play: stall },
   { name: 'Kafka and TLS on the HTTP port', play: kafkaOnHttp },
   {
     name: 'unknown APIs and versions, and those between brokers, are closed',
