@@ -160,7 +160,8 @@ async function runRound(
   const answered = Promise.all(Array.from({ length: copies }, send))
   const readings: Usage[] = []
   try {
-    const late = sleep(300_000, 'late', { ref: false })
+    // A service's single copy consists of all variants of a route, one after another.
+    const late = sleep(copies === 1 ? 300_000 : 60_000, 'late', { ref: false })
     if ((await Promise.race([request.whenSent?.(), answered, late])) === 'late')
       problems.add('the copies were never sent')
     const plateauCpuMs = copies === 1 ? FOLLOW_CPU_MS : PLATEAU_CPU_MS

@@ -3,6 +3,7 @@
  * without any right, and from a client that has not authenticated. None of them reads a long response.
  */
 
+import { setTimeout as sleep } from 'node:timers/promises'
 import { freePort } from '../../../compat-tests/support/process.ts'
 import { handlers } from '../../../src/broker/handlers/index.ts'
 import { encodeRequest } from '../../../src/protocol/header.ts'
@@ -65,17 +66,17 @@ interface Scene {
 
 export const kafkaSuites = [
   suiteOf('kafka', { user: 'allowed', wanted: /./, stateSize: 1_000 }),
-  // Rights are checked for the entries of the outermost list, and a refusal repeats their names.
+  // Rights are checked for the entries of lists, and a refusal repeats their names.
   suiteOf('kafka without rights', {
     user: 'denied',
-    wanted: /(has many|long strings in) \w+$|everything$/,
+    wanted: /(has many|long strings in) (?!topology)|everything$/,
     stateSize: 1_000,
   }),
   suiteOf('kafka before authentication', { wanted: /^Sasl|^ApiVersions|everything$/, stateSize: 10 }),
   // What is new here is what brokers forward to each other or replicate, so queries are left out.
   suiteOf('kafka on three nodes with TLS', {
     user: 'allowed',
-    wanted: /^(Produce|\w*(Create|Alter|Delete|Elect|Renew|Commit|ToTxn)).* has (many \w+$|huge)/,
+    wanted: /^(?!\w*(Describe|List|Read|Streams)).*has (many \w+(\.partition\w*)?$|huge)/,
     stateSize: 200,
     nodes: 3,
     usesTls: true,
@@ -146,17 +147,15 @@ function orderedForms(topicIds: readonly string[]): HostileFrames[] {
 
 const LARGE_ASSIGNMENT = { memberId: '', assignment: Buffer.alloc(3 << 20) }
 
-/**
- * Waits behind the unfinished requests of the last flood. The kernel drops some of its resets, and the broker
- * takes seconds to give up on those connections.
- */
-function sendLargeRequest(client: RawClient) {
-  return client.request(SyncGroup, 3, {
-    groupId: '',
-    generationId: 1,
-    memberId: '',
-    assignments: [LARGE_ASSIGNMENT],
-  })
+/** Less than the time after which clients give up by default. */
+const LARGE_REQUEST_MS_MAX = 20_000
+
+/** Throws if what the last flood has left behind, such as unfinished requests, holds up another user. */
+async function sendLargeRequest(client: RawClient): Promise<void> {
+  const body = { groupId: '', generationId: 1, memberId: '', assignments: [LARGE_ASSIGNMENT] }
+  const late = sleep(LARGE_REQUEST_MS_MAX, 'late', { ref: false })
+  if ((await Promise.race([client.request(SyncGroup, 3, body), late])) === 'late')
+    throw new Error('a large request of another user is not served')
 }
 
 function allowEverything(client: RawClient) {

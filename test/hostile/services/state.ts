@@ -65,7 +65,7 @@ export async function fillStore(target: Target): Promise<void> {
 
 export async function fillTopics(target: Target): Promise<void> {
   const proxy = (line: string, body: object) => ask(target, 'events', line, body, PROXY_TYPE)
-  await ask(target, 'http', 'POST /api/v1/topics', { name: LARGE, partitions: 64 })
+  await ask(target, 'http', 'POST /api/v1/topics', { name: LARGE, partitions: 200 })
   await proxy(`POST /topics/${LARGE}`, { records: [{ value: 'v'.repeat(900_000), partition: 0 }] })
   const records = Array.from({ length: 5_000 }, (_, index) => ({
     value: 'v'.repeat(1_000),
