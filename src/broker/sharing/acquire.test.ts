@@ -159,3 +159,14 @@ test('begins at the records of the last hour with by_duration', () =>
       await scene.produce([{ value: 'job', timestamp: now - minutes * 60_000 }])
     expect(await (await scene.worker('a')).fetch()).toBe('1-2')
   }))
+
+test('a fetch whose records fill the response memory sends them, and does not wait for more of it', () =>
+  QueueScene.play({ partitions: 2 }, async scene => {
+    const a = await scene.worker('a')
+    for (const partition of [0, 1]) await scene.produce(1, partition)
+    const { responses } = scene.leader.context
+    const blockingBytes = 6 * responses.bytesMax
+    responses.add(blockingBytes)
+    expect([await a.fetch(10), await a.fetch(10)]).toEqual(['0', '1:0'])
+    responses.add(-blockingBytes)
+  }))

@@ -168,10 +168,15 @@ export class Acquisition {
     const { partition } = queue
     const { responses } = memoryOf(this.#context)
     const offset = this.#nextOffsetOf(queue)
-    if (offset === undefined) return undefined
+    if (offset === undefined || this.#mustFreeMemory) return undefined
     if (!partition.isInMemory(offset) || responses.isExhausted)
       return queue.reads.run(() => this.#read(one, queue))
     return this.#read(one, queue)
+  }
+
+  /** Fetches that waited for response memory while they hold some could wait for each other. */
+  get #mustFreeMemory(): boolean {
+    return this.#hasRecords && memoryOf(this.#context).responses.isExhausted
   }
 
   /** Returns the offset at which to read, if the queue still has records. */
@@ -185,6 +190,7 @@ export class Acquisition {
   }
 
   async #read(one: SessionPartition, queue: Queue): Promise<void> {
+    if (this.#mustFreeMemory) return
     const { partition, settings, bytesPerRecord } = queue
     const { responses } = memoryOf(this.#context)
     const estimate = bytesPerRecord * Math.min(this.#recordsLeft, settings.window) * READ_MARGIN
