@@ -85,6 +85,16 @@ export interface RpcCaller {
   readonly connection?: object | undefined
 }
 
+/** Describes the client of a stream or of an HTTP request. */
+export function callerOf({ signal }: { readonly signal: AbortSignal }): RpcCaller {
+  return {
+    get hasGone() {
+      return signal.aborted
+    },
+    timeoutMs: undefined,
+  }
+}
+
 /** A procedure has either one request and one response, or a stream of both. */
 export type RpcMethod =
   | { readonly unary: (request: Buffer, headers: RpcHeaders, caller?: RpcCaller) => Promise<RpcMessage> }

@@ -133,6 +133,7 @@ export class Responder extends OutcomeResponder {
     wanted: RangeRequest,
     headerOf: HeaderOf,
     resolved = 0,
+    meter?: ReadMeter,
   ): Promise<AnyMessage<typeof RangeResponse>> {
     const snapshot = this.#machine.snapshot()
     let isStreamed = false
@@ -151,7 +152,7 @@ export class Responder extends OutcomeResponder {
         await this.#machine.readScheduler.encode(sizeOf(version))
       }
       const response = await this.#respond(RangeResponse, snapshot, state, read =>
-        partsOf('range', { header }, () => read(request)),
+        partsOf('range', { header }, () => read(request, 0, meter)),
       )
       isStreamed = response instanceof StreamedMessage
       return response

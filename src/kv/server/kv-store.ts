@@ -19,7 +19,7 @@ import {
   message,
 } from '../../protocol/protobuf/protobuf-message.ts'
 import { type AnyMessage, collect, StreamedMessage } from '../../protocol/protobuf/streamed-message.ts'
-import { isKvError } from '../errors.ts'
+import { isKvError, KvError } from '../errors.ts'
 import type { Limits } from '../limits.ts'
 import type { NewCommand } from '../machine/command.ts'
 import type { Outcome } from '../machine/machine.ts'
@@ -192,8 +192,9 @@ export class KvStore {
   async range(
     wanted: Partial<RangeRequest>,
     reading?: Reading,
+    caller?: RpcCaller,
   ): Promise<EncodableMessage<typeof RangeResponse>> {
-    return collect(RangeResponse, await this.serveRange(wanted, reading, { headerOf }))
+    return collect(RangeResponse, await this.serveRange(wanted, reading, { caller, headerOf }))
   }
 
   /** Like `range`, but stops after about `bytesMax`. The response then has `more`, and no `count`. */
@@ -217,7 +218,7 @@ export class KvStore {
     )
   }
 
-  /** Like `range`. Reads nothing if the client has gone meanwhile. */
+  /** Like `range`. Stops reading, and throws, when the client has gone. */
   async serveRange(
     wanted: Partial<RangeRequest>,
     reading: Reading | undefined,
@@ -230,14 +231,18 @@ export class KvStore {
       const wanted = reading ?? { level: request.serializable ? 'local' : 'index' }
       if (!this.routing.isSplit) await this.region.whenReadable(wanted)
       await this.region.machine.readScheduler.begin()
-      if (call.caller?.hasGone) return {}
+      const requireCaller = () => {
+        if (call.caller?.hasGone) throw new KvError('TIMED_OUT')
+      }
+      requireCaller()
+      const meter = call.caller && requireCaller
       try {
-        if (!this.routing.isSplit) return await this.#responder.range(request, call.headerOf)
+        if (!this.routing.isSplit) return await this.#responder.range(request, call.headerOf, 0, meter)
       } catch (error) {
         if (!isKvError(error, 'WRONG_REGION')) throw error
         await this.region.machine.writing
       }
-      return this.#routed.range(request, wanted, call.headerOf)
+      return this.#routed.range(request, wanted, call.headerOf, meter)
     })
   }
 

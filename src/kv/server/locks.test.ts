@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { openMemoryRegion, storeOf } from '../../../test/support/memory-region.ts'
 import { Locks } from './locks.ts'
 
@@ -91,4 +91,23 @@ test('an observer sees each leader, and what it proclaims', async () => {
   const end = next()
   stop.abort()
   expect(await end).toBeUndefined()
+})
+
+test('the search for the leader ends when its client has gone', async () => {
+  const { region, store, locks, finish } = await openLocks()
+  const put = (_: unknown, index: number) => store.put({ key: Buffer.from(`lock/${index}`) })
+  await finish(Promise.all(Array.from({ length: 600 }, put)))
+  const caller = { hasGone: false, timeoutMs: undefined }
+  const visit = vi.spyOn(region.machine.readScheduler, 'visit')
+  await finish(locks.findFirst(NAME, caller))
+  const steps = visit.mock.calls.length
+  visit.mockClear().mockImplementation(() => {
+    caller.hasGone = true
+    return undefined
+  })
+  await expect(finish(locks.findFirst(NAME, caller))).rejects.toThrow('timed out')
+  expect(visit.mock.calls.length).toBeLessThan(steps)
+  visit.mockClear()
+  await expect(finish(locks.findFirst(NAME, caller))).rejects.toThrow('timed out')
+  expect(visit).not.toHaveBeenCalled()
 })

@@ -7,6 +7,7 @@
  */
 
 import type { Owner } from '../../base/owner-quota.ts'
+import { callerOf, type RpcCaller } from '../../base/rpc.ts'
 import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { isKvError, KvError } from '../errors.ts'
 import {
@@ -109,13 +110,12 @@ export class Locks {
   }
 
   /** Returns who has the turn, or undefined if there are no participants. */
-  async findFirst(name: Buffer): Promise<{ readonly revision: number; readonly kv: KeyValue | undefined }> {
-    const { kvs, header } = await this.#store.range({
-      ...allOf(name),
-      sortOrder: SortOrder.ASCEND,
-      sortTarget: SortTarget.CREATE,
-      limit: 1,
-    })
+  async findFirst(
+    name: Buffer,
+    caller?: RpcCaller,
+  ): Promise<{ readonly revision: number; readonly kv: KeyValue | undefined }> {
+    const oldest = { ...allOf(name), sortOrder: SortOrder.ASCEND, sortTarget: SortTarget.CREATE, limit: 1 }
+    const { kvs, header } = await this.#store.range(oldest, undefined, caller)
     return { revision: header!.revision!, kv: kvs![0] as KeyValue | undefined }
   }
 
@@ -123,7 +123,7 @@ export class Locks {
   async *observe(name: Buffer, signal: AbortSignal, owner?: Owner): AsyncIterable<Leader> {
     const { key, rangeEnd } = allOf(name)
     while (!signal.aborted) {
-      const { revision, kv } = await this.findFirst(name)
+      const { revision, kv } = await this.findFirst(name, callerOf({ signal }))
       if (!kv) {
         // The first key that is put has the turn.
         await this.#next(spanOf(key, rangeEnd), type => type === EventType.PUT, revision, signal, owner)

@@ -11,7 +11,7 @@ import type { ProtobufFields } from '../../protocol/protobuf/protobuf-message.ts
 import { type AnyMessage, collect, StreamedMessage } from '../../protocol/protobuf/streamed-message.ts'
 import { isKvError, KvError } from '../errors.ts'
 import type { Outcome } from '../machine/machine.ts'
-import { meteredSource } from '../machine/repeated-reads.ts'
+import { meteredSource, type ReadMeter } from '../machine/repeated-reads.ts'
 import {
   type HeaderOf,
   OutcomeResponder,
@@ -53,8 +53,9 @@ export class RoutedResponder extends OutcomeResponder {
     request: RangeRequest,
     reading: Reading,
     headerOf: HeaderOf,
+    meter?: ReadMeter,
   ): Promise<AnyMessage<typeof RangeResponse>> {
-    const local = await this.#readLocally(request, reading, headerOf)
+    const local = await this.#readLocally(request, reading, headerOf, meter)
     if (local) return local
     for (;;) {
       const now = await this.#regions.router.now()
@@ -62,7 +63,7 @@ export class RoutedResponder extends OutcomeResponder {
       const wanted = request.revision > 0 ? request : { ...request, revision: now.revision }
       try {
         return await this.#respond(RangeResponse, read =>
-          partsOf('range', { header: headerOf(now.revision) }, () => read(wanted)),
+          partsOf('range', { header: headerOf(now.revision) }, () => read(wanted, 0, meter)),
         )
       } catch (error) {
         if (request.revision > 0 || !isKvError(error, 'COMPACTED')) throw error
@@ -87,7 +88,12 @@ export class RoutedResponder extends OutcomeResponder {
   }
 
   /** Serves a serializable read from this broker's replica, if that has all its keys and is fresh enough. */
-  async #readLocally(request: RangeRequest, reading: Reading, headerOf: HeaderOf) {
+  async #readLocally(
+    request: RangeRequest,
+    reading: Reading,
+    headerOf: HeaderOf,
+    meter: ReadMeter | undefined,
+  ) {
     const { level, maxStalenessMs, minRevision = 0 } = reading
     if (level !== 'local' || maxStalenessMs !== undefined || request.revision > 0) return undefined
     const regions = this.#regions
@@ -95,9 +101,11 @@ export class RoutedResponder extends OutcomeResponder {
     // The replica of a quiet region cannot know that it is up to date. Without an oracle, it must do.
     const wanted = regions.hasOracle ? Math.max(this.writtenRevision, regions.compactedRevision) : 0
     if (!local || local.revision < Math.max(minRevision, wanted)) return undefined
-    return new Responder(local.region.machine).range(request, headerOf, local.revision).catch(error => {
-      if (!isKvError(error, 'WRONG_REGION', 'COMPACTED', 'NOT_CAPABLE', 'STOPPED')) throw error
-    })
+    return new Responder(local.region.machine)
+      .range(request, headerOf, local.revision, meter)
+      .catch(error => {
+        if (!isKvError(error, 'WRONG_REGION', 'COMPACTED', 'NOT_CAPABLE', 'STOPPED')) throw error
+      })
   }
 
   async #respond<F extends ProtobufFields>(fields: F, make: (read: Read) => Parts): Promise<AnyMessage<F>> {

@@ -46,9 +46,9 @@ export function electionMethods(node: StoreNode, random: Random, authorizer: KvA
         return { header: headerOf(node, await locks.update({ key, revision: rev }, lease, value)) }
       }),
     ),
-    Leader: unary(LeaderRequest, LeaderResponse, ({ name }) =>
+    Leader: unary(LeaderRequest, LeaderResponse, ({ name }, _headers, caller) =>
       withoutStatus(async () => {
-        const { revision, kv } = await locks.findFirst(name)
+        const { revision, kv } = await locks.findFirst(name, caller)
         if (!kv) throw new KvError('NOBODY_LEADS')
         return { header: headerOf(node, revision), kv }
       }),

@@ -1,5 +1,5 @@
 /** etcd's service `KV`: reads, writes, transactions and compaction. */
-import type { RpcCaller, RpcHeaders } from '../../../base/rpc.ts'
+import { callerOf, type RpcCaller, type RpcHeaders } from '../../../base/rpc.ts'
 import { Semaphore } from '../../../base/semaphore.ts'
 import type { KvAuthorizer } from '../../../kv/access/kv-authorizer.ts'
 import {
@@ -48,7 +48,10 @@ export function kvMethods(node: StoreNode, authorizer: KvAuthorizer): EtcdMethod
     RangeStream: serverStreaming(RangeRequest, RangeStreamResponse, async (request, stream) => {
       checkStreamedRange(request)
       const reading = readingOf(stream.headers, request.serializable)
-      const response = await store.serveRange(request, reading, { headerOf: header })
+      const response = await store.serveRange(request, reading, {
+        caller: callerOf(stream),
+        headerOf: header,
+      })
       if (response instanceof StreamedMessage)
         await largeStreams.run(() => sendInParts(response, stream.send))
       else await stream.send({ rangeResponse: response })

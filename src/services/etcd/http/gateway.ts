@@ -7,12 +7,12 @@
 import { onAbort } from '../../../base/connection-fault.ts'
 import type { HttpRequest, HttpResponse, WritePart } from '../../../base/http/http.ts'
 import { JsonError, JsonParser } from '../../../base/json/json-parser.ts'
+import { callerOf } from '../../../base/rpc.ts'
 import { KvError, Status } from '../../../kv/errors.ts'
 import { messageFromJson, messageToJson } from '../../../protocol/protobuf/json-message.ts'
 import type { ProtobufFields } from '../../../protocol/protobuf/protobuf-message.ts'
 import { type AnyMessage, StreamedMessage, streamJson } from '../../../protocol/protobuf/streamed-message.ts'
 import type { EtcdMethod, EtcdMethods, MessageStream } from '../grpc/method.ts'
-import { callerOf } from './caller.ts'
 import { failureOf, httpStatusOf, json } from './responses.ts'
 
 type Streaming = Extract<EtcdMethod, { readonly stream: unknown }>

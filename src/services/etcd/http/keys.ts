@@ -8,6 +8,7 @@
 
 import type { Clock } from '../../../base/clock.ts'
 import { type HttpRequest, type HttpResponse, pathOf } from '../../../base/http/http.ts'
+import { callerOf } from '../../../base/rpc.ts'
 import type { ClientRights, KvAuthorizer } from '../../../kv/access/kv-authorizer.ts'
 import {
   Compare,
@@ -27,7 +28,6 @@ import { successorOf } from '../../../storage/engine/key-order.ts'
 import type { Routes } from '../../router.ts'
 import { checkPut } from '../grpc/authorize.ts'
 import { leaseOfHex, readingOf, sessionOf } from '../grpc/call-options.ts'
-import { callerOf } from './caller.ts'
 import { json, RequestError } from './responses.ts'
 
 export const KEYS_PATH = '/kv/v1/keys'
