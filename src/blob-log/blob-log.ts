@@ -94,14 +94,18 @@ export interface BlobMachine {
   readonly listings?: ReadonlySet<string>
 }
 
-type Call<Table> = <Name extends keyof Table & string>(
+type Call<Table, Rest extends unknown[] = []> = <Name extends keyof Table & string>(
   name: Name,
   input: Table[Name] extends (source: never, input: infer Input) => unknown ? Input : never,
+  ...rest: Rest
 ) => Promise<Table[Name] extends (...all: never[]) => Promise<infer Output> ? Output : never>
+
+/** A listing that waits for its turn on this broker does not begin after the signal. */
+type Query<Machine extends BlobMachine> = Call<Machine['queries'], [signal?: AbortSignal]>
 
 /** A view that stays open for several queries. It ends by itself after an hour, or on a full disk. */
 export interface BlobReader<Machine extends BlobMachine> {
-  readonly read: Call<Machine['queries']>
+  readonly read: Query<Machine>
   close(): void
 }
 
@@ -127,7 +131,7 @@ export interface BlobLog<Machine extends BlobMachine> {
   readonly id: string
   /** Runs a command, and resolves when a majority has its records. Once it settles, `data` is free again. */
   readonly write: Call<Machine['commands']>
-  readonly read: Call<Machine['queries']>
+  readonly read: Query<Machine>
   /** Opens a view with all writes that have ended before. Close it. */
   open(): Promise<BlobReader<Machine>>
   /** Asks the leader how large the log is. */

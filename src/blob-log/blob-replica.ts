@@ -35,7 +35,7 @@ export interface BlobReplicaOptions extends Pick<GarbageCollectorOptions, 'clean
 
 /** A `BlobReader` whose queries are not known to the type checker. */
 export interface AnyReader {
-  read(name: string, input: unknown): Promise<unknown>
+  read(name: string, input: unknown, signal?: AbortSignal): Promise<unknown>
   close(): void
 }
 
@@ -99,9 +99,9 @@ export class BlobReplica {
   }
 
   /** Answers one query. */
-  async read(name: string, input: unknown): Promise<unknown> {
+  async read(name: string, input: unknown, signal?: AbortSignal): Promise<unknown> {
     const reader = await this.openReader()
-    return reader.read(name, input).finally(reader.close)
+    return reader.read(name, input, signal).finally(reader.close)
   }
 
   /** The caller has closed the log. */
@@ -111,10 +111,13 @@ export class BlobReplica {
   }
 
   #readerOf(view: IndexView): AnyReader {
-    const run = async (name: string, input: unknown) =>
-      find<View>(this.#machine.queries, name)(view, input as never)
-    const read = (name: string, input: unknown) =>
-      this.#machine.listings?.has(name) ? this.#runListing(() => run(name, input)) : run(name, input)
+    const read: AnyReader['read'] = (name, input, signal) => {
+      const run = async () => {
+        if (signal?.aborted) throw new KafkaError('REQUEST_TIMED_OUT', 'the client has gone')
+        return find<View>(this.#machine.queries, name)(view, input as never)
+      }
+      return this.#machine.listings?.has(name) ? this.#runListing(run) : run()
+    }
     return { read, close: this.#views.add(view) }
   }
 }

@@ -73,11 +73,12 @@ export class BlobClient implements BlobLog<BlobMachine> {
     return this.#retry(() => this.#askLeader({ type: 'write', name }, input), mayRepeat)
   }
 
-  read<Output>(name: string, input: unknown): Promise<Output> {
+  read<Output>(name: string, input: unknown, signal?: AbortSignal): Promise<Output> {
     const request = { type: 'read', name } as const
     return this.#retry(async () => {
       try {
-        return await (this.#routes.local(this.id)?.read(name, input) ?? this.#askLeader(request, input))
+        return await (this.#routes.local(this.id)?.read(name, input, signal) ??
+          this.#askLeader(request, input))
       } catch (error) {
         if (!isDamage(error)) throw error
         return this.#askOthers(request, input, error)

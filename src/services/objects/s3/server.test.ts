@@ -1,6 +1,7 @@
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { PortClient } from '../../../../test/support/port-client.ts'
 import { playS3, S3_PORT } from '../../../../test/support/s3-scene.ts'
+import { bucketMachine } from '../state/machine.ts'
 import { signV2 } from './auth/signing.ts'
 
 test('a write to a deleted bucket finds none, and may be repeated if a new one has its name', () =>
@@ -46,3 +47,29 @@ test('a user sees only the buckets that it may describe, and cannot publish what
       settings: { 'loggerhead.s3.access.key.id': 'ann', 'loggerhead.s3.secret.access.key': 'a long secret' },
     },
   ))
+
+test.each([
+  ['', 'listObjects'],
+  ['?list-type=2', 'listObjects'],
+  ['?versions', 'listVersions'],
+  ['?uploads', 'listUploads'],
+] as const)('GET /bucket%s does not begin to list after its client has left', (query, name) =>
+  playS3(async (s3, { cluster }) => {
+    await s3('PUT /bucket')
+    const page = Promise.withResolvers<{ items: []; prefixes: [] }>()
+    const list = vi.spyOn(bucketMachine.queries, name).mockReturnValue(page.promise)
+    onTestFinished(() => list.mockRestore())
+    const port = new PortClient(cluster.simulation.network.host('127.0.0.1'), {
+      host: 'broker-1',
+      port: S3_PORT,
+    })
+    const exchanges = await Promise.all(Array.from({ length: 10 }, () => port.open(`GET /bucket${query}`)))
+    await cluster.pause(100)
+    for (const exchange of exchanges) exchange.cancel()
+    await cluster.pause(100)
+    list.mockClear()
+    page.resolve({ items: [], prefixes: [] })
+    expect((await s3(`GET /bucket${query}`)).status).toBe(200)
+    expect(list).toHaveBeenCalledTimes(1)
+  }),
+)

@@ -73,7 +73,7 @@ function versionFields({ modifiedMs, content }: Omit<Version, 'headers'>, showsO
 async function listObjects(call: S3Call): Promise<HttpResponse> {
   const { input, encode, fieldsOf } = commonOf(call)
   const after = call.query.get('marker') ?? ''
-  const page = await (await call.bucket()).read('listObjects', { ...input, after })
+  const page = await (await call.bucket()).read('listObjects', { ...input, after }, call.signal)
   return xmlResponse('ListBucketResult', {
     Name: call.bucketName,
     Marker: encode(after),
@@ -92,7 +92,7 @@ async function listObjectsV2(call: S3Call): Promise<HttpResponse> {
   const after = token ? Buffer.from(token.slice(1), 'base64url').toString() : startAfter
   if (token && token !== tokenOf(after!))
     throw s3Error('InvalidArgument', 'The continuation token is not valid.')
-  const page = await (await call.bucket()).read('listObjects', { ...input, after })
+  const page = await (await call.bucket()).read('listObjects', { ...input, after }, call.signal)
   const showsOwner = query.get('fetch-owner')?.toLowerCase() === 'true'
   return xmlResponse('ListBucketResult', {
     Name: call.bucketName,
@@ -117,7 +117,7 @@ async function listVersions(call: S3Call): Promise<HttpResponse> {
     call.query.get('version-id-marker') || undefined,
   ]
   if (afterId && !after) throw s3Error('InvalidArgument', 'version-id-marker needs key-marker.')
-  const page = await (await call.bucket()).read('listVersions', { ...input, after, afterId })
+  const page = await (await call.bucket()).read('listVersions', { ...input, after, afterId }, call.signal)
   const last = lastItemOf(page)
   return xmlResponse('ListVersionsResult', {
     Name: call.bucketName,
@@ -142,7 +142,7 @@ async function listVersions(call: S3Call): Promise<HttpResponse> {
 async function listUploads(call: S3Call): Promise<HttpResponse> {
   const { input, encode, fieldsOf } = commonOf(call, 'max-uploads')
   const [after = '', afterId = ''] = [call.query.get('key-marker'), call.query.get('upload-id-marker')]
-  const page = await (await call.bucket()).read('listUploads', { ...input, after, afterId })
+  const page = await (await call.bucket()).read('listUploads', { ...input, after, afterId }, call.signal)
   return xmlResponse('ListMultipartUploadsResult', {
     Bucket: call.bucketName,
     KeyMarker: encode(after),

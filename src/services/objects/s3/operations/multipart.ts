@@ -115,7 +115,11 @@ async function listParts(call: S3Call): Promise<HttpResponse> {
   const [after, max] = [integerOf(call.query, 'part-number-marker') ?? 0, partPageOf(call.query, 'max-parts')]
   return withReader(await call.bucket(), async reader => {
     const { initiator, checksum } = await reader.read('headUpload', address)
-    const { parts, isTruncated } = await reader.read('listParts', { uploadId: address.uploadId, after, max })
+    const { parts, isTruncated } = await reader.read(
+      'listParts',
+      { uploadId: address.uploadId, after, max },
+      call.signal,
+    )
     return xmlResponse('ListPartsResult', {
       Bucket: call.bucketName,
       Key: address.key,
