@@ -36,9 +36,13 @@ export interface AcquiredRange {
 
 /** The records of one batch that were too large to keep. They stay compressed until the caller has room. */
 export interface DeferredRecords {
-  /** The memory that `load` needs. */
+  /** The memory of the batch and its decoded records. */
   readonly bytes: number
-  load(): Promise<BatchRecord[]>
+  readonly batchBytes: number
+  /** A caller that must wait may drop it, and fetch it again. */
+  readonly batch: Buffer | undefined
+  readonly crc: number
+  decode(batch: Buffer): Promise<BatchRecord[]>
 }
 
 /** The size of the decoded records that a response may still keep. */
@@ -158,8 +162,15 @@ export class AcquiredReader {
   }
 
   #defer(batch: Buffer, range: AcquiredRange, decodedBytes: number): DeferredRecords {
-    const load = () => new AcquiredReader(this.#limits).#recordsIn(batch, 0, range)
-    return { bytes: batch.length + decodedBytes, load: async () => (await load()).map(copyOfRecord) }
+    const decode = async (bytes: Buffer) =>
+      (await new AcquiredReader(this.#limits).#recordsIn(bytes, 0, range)).map(copyOfRecord)
+    return {
+      bytes: batch.length + decodedBytes,
+      batchBytes: batch.length,
+      batch,
+      crc: crcOf(batch, 0),
+      decode,
+    }
   }
 
   /** A batch that must be opened counts towards the inflater's bound while it is walked. */

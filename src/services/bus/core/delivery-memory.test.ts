@@ -5,10 +5,14 @@ import { runInNewContext } from 'node:vm'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { hitsOf } from '../../../../test/support/limit-hits.ts'
 import { PushScene, SUBSCRIPTIONS } from '../../../../test/support/push-scene.ts'
+import { AcquiredReader } from '../../../client/share/acquired-records.ts'
+import { DeleteRecords } from '../../../protocol/messages/delete-records.ts'
 import { Produce } from '../../../protocol/messages/produce.ts'
 import { buildBatch } from '../../../protocol/record.ts'
 
 const VALUE = 'v'.repeat(300_000)
+/** It doubles in JSON, and so stalls a client that does not read. */
+const LARGE_VALUE = '\\'.repeat(800_000)
 const READERS = Array.from({ length: 8 }, (_, index) => `r${index}`)
 const PROXY = { 'content-type': 'application/vnd.kafka.v2+json' }
 const settings = { 'loggerhead.events.delivery.memory.bytes': 1 << 20 }
@@ -156,6 +160,51 @@ test('streams that catch up and are not read share a bound', () =>
       for (const _ of READERS) await scene.bus.open('GET /events/v1/topics/orders/stream?from=earliest')
       await scene.cluster.pause(2_000)
       expect(await countCopies()).toBeLessThanOrEqual(VALUES_MAX)
+    },
+    { settings },
+  ))
+
+/** Lets each of `READERS` lock an uncompressed batch. Only one has memory, and its client does not read. */
+async function stallQueues({ bus, cluster }: PushScene) {
+  await bus.console.produce('orders', [LARGE_VALUE], 0)
+  const demand = { topics: ['orders'], from: 'earliest' }
+  const unread = await Promise.all(
+    READERS.map(name => bus.open(`POST /events/v1/queues/${name}/receive`, demand)),
+  )
+  await cluster.pause(8_000)
+  return async () => {
+    const responses = await Promise.all(unread.map(exchange => exchange.whole()))
+    return responses.flatMap(({ body }) => JSON.parse(String(body)).deliveries)
+  }
+}
+
+test('a queue that waits for memory drops its batch, and fetches it again without a further delivery', () =>
+  PushScene.play(
+    async scene => {
+      const spy = vi.spyOn(AcquiredReader.prototype, 'read')
+      onTestFinished(() => spy.mockRestore())
+      const readAll = await stallQueues(scene)
+      const responses = spy.mock.calls.map(([bytes]) => new WeakRef(bytes.buffer))
+      expect(responses).toHaveLength(READERS.length)
+      spy.mockClear()
+      await scene.cluster.pause(1)
+      collectGarbage()
+      expect(responses.filter(response => response.deref()).length).toBeLessThanOrEqual(1)
+      const delivered = (await readAll()).map(one => [one.deliveryCount, one.event.data === LARGE_VALUE])
+      expect(delivered).toEqual(READERS.map(() => [1, true]))
+      expect(await leasedBytes(scene)).toBe(0)
+    },
+    { settings },
+  ))
+
+test('a queue leaves out a record that was deleted while it waited for memory', () =>
+  PushScene.play(
+    async scene => {
+      const readAll = await stallQueues(scene)
+      const topics = [{ name: 'orders', partitions: [{ partitionIndex: 0, offset: 1 }] }]
+      await scene.cluster.ask(1, DeleteRecords, { topics, timeoutMs: 5_000 })
+      expect((await readAll()).length).toBe(1)
+      expect(await leasedBytes(scene)).toBe(0)
     },
     { settings },
   ))

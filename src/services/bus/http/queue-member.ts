@@ -24,6 +24,7 @@ import { prepareShareGroup, type ShareStart } from '../../../client/share/share-
 import { KafkaError } from '../../../protocol/errors.ts'
 import type { MemoryLease } from '../core/delivery-memory.ts'
 import { HEADERS_MAX } from '../events/cloud-event.ts'
+import { deliveryBytesOf, dropBatches, lacksBatch, restoreBatches } from './deferred-batches.ts'
 
 /**
  * The wait of a fetch. Nothing can cancel one, so it may lock records this long after a receiver has gone.
@@ -121,9 +122,10 @@ export class QueueMember {
       const locks = collected.filter(({ delivery }) => this.#locks.has(delivery))
       for (const lock of locks) {
         if (signal.aborted) this.#offer(lock)
+        else if (lacksBatch(lock.delivery)) lock.delivery.acknowledge('release')
         else this.#setUncovered(lock, 0)
       }
-      return signal.aborted ? [] : locks
+      return signal.aborted ? [] : locks.filter(({ delivery }) => !lacksBatch(delivery))
     } finally {
       this.#calls--
       this.usedMs = this.#client.clock.mono()
@@ -172,13 +174,17 @@ export class QueueMember {
   /** Keeps the locks meanwhile, because an expiry would count as a failed delivery. */
   async #waitForMemory(locks: readonly Lock[], lease: MemoryLease, signal: AbortSignal): Promise<void> {
     const deliveries = locks.map(({ delivery }) => delivery)
-    // Deferred batches are loaded one at a time.
-    const loadedBytes = Math.max(0, ...deliveries.map(({ deferred }) => deferred?.bytes ?? 0))
-    const bytes = deliveries.reduce((sum, { record }) => sum + decodedBytesOf(record), loadedBytes)
-    if (lease.tryResize(bytes)) return
-    const acquiring = lease.acquire(bytes, signal)
-    while ((await waitAtMost(this.#client.clock, RENEW_MS, acquiring, 'queue-memory')) === undefined)
-      for (const delivery of deliveries) delivery.renew()
+    const whileRenewing = async (work: Promise<unknown>) => {
+      const done = work.then(() => true)
+      while (!(await waitAtMost(this.#client.clock, RENEW_MS, done, 'queue-memory')))
+        for (const delivery of deliveries) delivery.renew()
+    }
+    const bytes = deliveryBytesOf(deliveries)
+    if (!lease.tryResize(bytes)) {
+      dropBatches(deliveries, FETCH_BYTES)
+      await whileRenewing(lease.acquire(bytes, signal))
+    }
+    if (deliveries.some(lacksBatch)) await whileRenewing(restoreBatches(this.#client, deliveries, signal))
   }
 
   #lock(delivery: Delivery): void {

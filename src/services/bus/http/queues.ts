@@ -228,7 +228,8 @@ async function* responsePiecesOf(
     const { source, deferred, deliveryCount, untilMs } = delivery
     const { topic, partition } = source
     const { offset } = delivery.record
-    if (deferred && deferred !== loaded?.from) loaded = { from: deferred, records: await deferred.load() }
+    if (deferred && deferred !== loaded?.from)
+      loaded = { from: deferred, records: await deferred.decode(deferred.batch!) }
     const record = deferred ? loaded!.records.find(found => found.offset === offset)! : delivery.record
     await host.turnBudget.pause()
     const receipt = `${host.membership.nodeId}.${memberId}.${token}`
