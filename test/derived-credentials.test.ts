@@ -235,7 +235,7 @@ test('a user who deletes herself together with hundreds of others deletes them a
       upsertions: [],
     })
     const ann = kafkaClient(scene, ANN)
-    const connection = await ann.openConnection({ nodeId: 1, host: 'broker-1', port: 9094 })
+    const connection = await ann.openConnection({ nodeId: 1, host: 'broker-1', port: 9094, rack: null })
     const deletions = ['ann', ...names].map(name => ({ name, mechanism: 1 }))
     const { results } = await connection.request(AlterUserScramCredentials, { deletions, upsertions: [] })
     expect(results.filter(({ errorCode }) => errorCode === 0)).toHaveLength(301)
