@@ -24,7 +24,7 @@ async function increment(connect: Connect, think: () => Promise<void>): Promise<
     const compare = [completeMessage(Compare, { key, target: CompareTarget.MOD, modRevision: modRevision! })]
     const txn = { compare, success: [completeMessage(RequestOp, { put })], failure: [read] }
     const [store, caller] = connect()
-    const { succeeded, responses } = await store.transact(txn, undefined, caller)
+    const { succeeded, responses } = await store.transact(txn, undefined, { caller })
     if (succeeded) return attempts
     kvs = responses![0]!.range!.kvs
   }

@@ -143,7 +143,13 @@ export class RegionReplicas {
     const region = await Region.open({ ...this.#options, log, engine, logBytesMin, onFailed }, signal)
     const size = new StoreSize(region, clock, quota)
     region.observe(activity)
-    regions.add({ id, region, log, hasRoom: bytes => !space.refusalOf(root) && size.add(bytes) })
+    regions.add({
+      id,
+      region,
+      log,
+      hasRoom: bytes => !space.refusalOf(root) && size.add(bytes),
+      shares: size.shares,
+    })
     return region
   }
 

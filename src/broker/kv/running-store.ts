@@ -240,6 +240,7 @@ export class RunningStore implements KvNode {
         root: region,
         rootLog: options.log,
         rootHasRoom: bytes => space.add(bytes),
+        rootShares: space.shares,
         featureLevel,
       })
       const store = new KvStore({
@@ -270,7 +271,9 @@ export class RunningStore implements KvNode {
     return retention && new AutoCompaction({ store, clock, retention, holds: this.holds })
   }
 
-  #openRegions(root: Pick<RegionsOptions, 'root' | 'rootLog' | 'rootHasRoom' | 'featureLevel'>): Regions {
+  #openRegions(
+    root: Pick<RegionsOptions, 'root' | 'rootLog' | 'rootHasRoom' | 'rootShares' | 'featureLevel'>,
+  ): Regions {
     const { network, activity } = this
     const isAutomatic = this.#options.config.value('loggerhead.kv.regions') === 'auto'
     const regions = new Regions({ ...this.#options, ...root, network, isAutomatic })

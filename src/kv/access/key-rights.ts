@@ -25,6 +25,8 @@ export class KeyRights {
   /** The rights by user. They are forgotten when a role or a user changes. */
   readonly #rights = new Map<string, Rights>()
   #changes = 0
+  /** Up to two users who may write, which is enough to tell whether one is alone. */
+  #writers: { readonly changes: number; readonly names: readonly string[] } | undefined
 
   constructor(access: StoreAccess) {
     this.#access = access
@@ -41,6 +43,21 @@ export class KeyRights {
   /** Returns the keys that a user may read, in their order. */
   readableBy(user: string): readonly Span[] {
     return this.#rightsOf(user).read
+  }
+
+  /** Returns whether another user may write keys. The user `root`, whom every store has, does not count. */
+  hasOtherWriter(user: string): boolean {
+    const { users, roles, changes } = this.#access
+    if (this.#writers?.changes !== changes) {
+      const writing = new Set([ROOT])
+      for (const [role, permissions] of roles)
+        if (permissions.some(({ kind }) => kind !== PermissionKind.READ)) writing.add(role)
+      const names = users
+        .keys()
+        .filter(name => name !== ROOT && users.get(name)!.some(role => writing.has(role)))
+      this.#writers = { changes, names: [...names.take(2)] }
+    }
+    return this.#writers.names.some(name => name !== user)
   }
 
   #rightsOf(user: string): Rights {

@@ -22,6 +22,11 @@ import { KeyRights, ROOT } from './key-rights.ts'
 export interface ClientRights {
   /** The user, if the client has logged in. */
   readonly user: string | undefined
+  /**
+   * The user towards whose share of the quota the client's writes count. There is none for the only
+   * writer, or for one who needs no permission for any key, because a share would protect nobody.
+   */
+  readonly keyOwner: Owner
   readonly isRoot: boolean
   readonly roles: readonly string[]
   /** The keys for which `requireRead` throws nothing, in their order. */
@@ -36,6 +41,7 @@ const allow = () => {}
 /** The rights of all clients while nobody needs to log in. */
 export const ALL_RIGHTS: ClientRights = {
   user: undefined,
+  keyOwner: undefined,
   isRoot: true,
   roles: [],
   readable: [ALL_KEYS],
@@ -114,6 +120,11 @@ export class KvAuthorizer {
     return this.isOpenTo(headers) ? undefined : this.userOf(headers)
   }
 
+  /** Returns `ClientRights.keyOwner`. */
+  async keyOwnerOf(headers: RpcHeaders): Promise<Owner> {
+    return this.isOpenTo(headers) ? undefined : (await this.rightsOf(headers)).keyOwner
+  }
+
   /** Returns the rights of a user who has logged in with a password, from an address. */
   rightsOfUser(user: string | undefined, host: string, isLoggedOut?: () => boolean): ClientRights {
     const isAdmitted = () => this.accounts.admits(host, user)
@@ -177,6 +188,11 @@ class UserRights implements ClientRights {
     this.#accounts = accounts
     this.#keyRights = keyRights
     this.#userId = user === undefined ? undefined : accounts.idOf(user)
+  }
+
+  get keyOwner(): Owner {
+    if (this.user === undefined || this.isRoot || this.#sharesKeys) return undefined
+    return this.#keyRights.hasOtherWriter(this.user) ? this.user : undefined
   }
 
   get isRoot(): boolean {

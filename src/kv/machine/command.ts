@@ -53,7 +53,7 @@ export type Alarm = DecodedMessage<typeof Alarm>
 const AlarmChange = { ...Alarm, isRaised: bool(4) }
 export type AlarmChange = DecodedMessage<typeof AlarmChange>
 
-/** A command has one of these fields. A transaction may also have a session and a level. */
+/** A command has one of these fields. A transaction may also have a session, a level and an owner. */
 const Command = {
   txn: message(1, TxnRequest),
   /** Grants a lease. `ttl` is in seconds. */
@@ -69,6 +69,10 @@ const Command = {
    * The last feature level that has changed the rules of transactions, if the cluster has it; otherwise 0.
    */
   level: int64(8),
+  /** The user towards whose share the puts count. */
+  owner: string(9),
+  /** Whether the owner has no room. The transaction then fails, unless its session has sent it before. */
+  exceedsShare: bool(10),
   /** Adds a part of a snapshot. */
   restore: message(20, Restore),
   ...shardFields,

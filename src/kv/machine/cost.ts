@@ -9,6 +9,8 @@ import type { NewCommand } from './command.ts'
 /** The revisions and other fields that are stored with a key or a lease. The estimates are those of etcd. */
 const KEY_OVERHEAD = 256
 const LEASE_COST = 64
+/** Size of a session's answer that the quota does not count. */
+export const FREE_ANSWER_BYTES = 1 << 10
 
 type Txn = NonNullable<NewCommand['txn']>
 type Operations = NonNullable<Txn['success']>
@@ -16,7 +18,35 @@ type Operations = NonNullable<Txn['success']>
 /** Returns the estimate in bytes. It is 0 only if the command can put no key and grant no lease. */
 export function costOf({ txn, grant }: NewCommand): number {
   if (grant) return LEASE_COST
-  return txn ? costOfTxn(txn) : 0
+  return txn ? costOfTxn(txn, lengthOf) : 0
+}
+
+const lengthOf = (key: Uint8Array) => key.length
+
+/** Like `costOf`, for the share of a user. */
+export function chargeOfTxn(txn: Txn): number {
+  return costOfTxn(txn, chargeOfKey)
+}
+
+/**
+ * Returns the most that the key of one version ever takes. Once it is deleted, the list of changes has it
+ * twice, and so has the history, where a zero takes two bytes. Each of these entries has up to 16 more.
+ */
+export function chargeOfKey(key: Uint8Array): number {
+  let zeros = 0
+  for (let at = 0; at < key.length; at++) if (key[at] === 0) zeros++
+  return 4 * (key.length + 16) + 2 * zeros
+}
+
+/** Returns whether a session may have to store more of the response than the quota leaves uncounted. */
+export function mayHaveLargeAnswer({ success, failure }: TxnRequest): boolean {
+  let bytes = 0
+  for (const { range, put, deleteRange, txn } of [...success, ...failure]) {
+    if (txn || (put ?? deleteRange)?.prevKv) return true
+    if (range && (!range.keysOnly || range.rangeEnd.length > 0)) return true
+    bytes += range ? KEY_OVERHEAD + range.key.length : 8
+  }
+  return bytes > FREE_ANSWER_BYTES
 }
 
 /** The parts of a transaction and of all nested ones. */
@@ -44,15 +74,15 @@ export function isReadOnly({ txn, grant, revoke, compact }: NewCommand): boolean
   return txn ? readsOnly(txn) : !grant && !revoke && !compact
 }
 
-function costOfTxn({ success, failure }: Txn): number {
-  return Math.max(costOfOperations(success), costOfOperations(failure))
+function costOfTxn({ success = [], failure = [] }: Txn, costOfKey: typeof lengthOf): number {
+  return Math.max(costOfOperations(success, costOfKey), costOfOperations(failure, costOfKey))
 }
 
-function costOfOperations(operations: Operations = []): number {
+function costOfOperations(operations: Operations, costOfKey: typeof lengthOf): number {
   let cost = 0
   for (const { put, txn } of operations) {
-    if (put) cost += KEY_OVERHEAD + (put.key?.length ?? 0) + (put.value?.length ?? 0)
-    if (txn) cost += costOfTxn(nested(txn))
+    if (put) cost += KEY_OVERHEAD + (put.key ? costOfKey(put.key) : 0) + (put.value?.length ?? 0)
+    if (txn) cost += costOfTxn(nested(txn), costOfKey)
   }
   return cost
 }

@@ -14,6 +14,7 @@
  * - Every command that `checkTxn` accepts can be applied, and everything that is written can be read.
  * - An engine without a position has no state, or an unfinished copy of one. Its entries count for nothing.
  */
+
 import type { CorruptionError } from '../../base/disk.ts'
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { completeMessage, decodeStored, encodeMessage } from '../../protocol/protobuf/protobuf-message.ts'
@@ -43,6 +44,7 @@ import { chunksOf, type EngineReader, entriesOf, pastViewAt, type View, viewAt }
 import { type KvEvent, requireBatchSize, WriteSet } from '../mvcc/write-set.ts'
 import { changeAlarms, checkAlarms, isOutOfSpace } from './alarms.ts'
 import type { Alarm, AlarmChange, Command } from './command.ts'
+import { FREE_ANSWER_BYTES } from './cost.ts'
 import type { Effects } from './effects.ts'
 import { MachineSnapshot } from './machine-snapshot.ts'
 import { decodeState, encodeState, newState, type State } from './machine-state.ts'
@@ -92,8 +94,6 @@ const NO_READS: readonly DeferredRead[] = []
 const BATCH_OPERATIONS = 1_000
 /** or until their changes and results take this much memory. */
 const BATCH_BYTES = 2 << 20
-/** Size of a session's answer that the quota does not count. */
-const FREE_ANSWER_BYTES = 1 << 10
 
 export class Machine {
   readonly engine: KeyValueEngine
@@ -122,6 +122,8 @@ export class Machine {
   onPart: OnPart = () => {}
   /** Called before `onPart`, when the changes of all earlier commands are written. */
   beforePart: () => void = () => {}
+  /** Called with the operations of commands, once the engine has them. */
+  onWritten: ((operations: readonly Operation[]) => void) | undefined
   /** Called when a reader has found damage in the engine. */
   onDamage: (error: CorruptionError) => void = () => {}
 
@@ -369,6 +371,7 @@ export class Machine {
       this.#written = { state, encoded: encodeState(state) }
       operations.push({ type: 'put', key: STATE_KEY, value: this.#written.encoded })
       await this.engine.write(operations)
+      this.onWritten?.(operations)
       for (const events of changes) this.counter.note(events)
       if (state.restores !== this.#state.restores || state.shard?.layout !== this.#state.shard?.layout)
         this.counter.clear()
@@ -463,9 +466,11 @@ export class Machine {
 
   async #transact(
     request: TxnRequest,
-    { level, session, stamp }: Command,
+    { level, session, stamp, owner, exceedsShare }: Command,
     writeSet: WriteSet,
   ): Promise<Effects> {
+    if (exceedsShare) throw new KvError('NO_SPACE')
+    writeSet.owner = owner
     const isLegacy = level < FeatureLevel.LARGE_KV_TRANSACTIONS
     const [engine, revisions] = [this.#batch, this.#next]
     const planner = new Planner(engine, revisions, isLegacy ? LEGACY_PLAN_LIMITS : PLAN_LIMITS, {

@@ -16,14 +16,21 @@ import {
 import { operationBytes } from '../../storage/engine/operation-sizes.ts'
 import type { Operation } from '../../storage/engine.ts'
 import { KvError } from '../errors.ts'
-import { EventType, KeyValue } from '../messages.ts'
+import { EventType } from '../messages.ts'
 import { EVERYTHING, eventKey, eventRange, historyKey, latestKey, leasedKey } from '../mvcc/keys.ts'
 import { checkKeys } from '../mvcc/range.ts'
-import { type EngineReader, encodeVersion, entriesOf, LatestView, type Version } from '../mvcc/view.ts'
+import {
+  type EngineReader,
+  encodeVersion,
+  entriesOf,
+  LatestView,
+  OwnedKeyValue,
+  type Version,
+} from '../mvcc/view.ts'
 import { requireBatchSize } from '../mvcc/write-set.ts'
 
 /** A change of a key. If the key was deleted, `kv` has only its name and the revision. */
-export const RestoredChange = { kv: message(1, KeyValue), change: int64(2), isDeletion: bool(3) }
+export const RestoredChange = { kv: message(1, OwnedKeyValue), change: int64(2), isDeletion: bool(3) }
 
 export const Restore = {
   /** Revision that the store must have, unless `replaces` is set. */

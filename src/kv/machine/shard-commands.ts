@@ -115,6 +115,7 @@ export async function applyResolve(resolve: Resolve, at: Applying): Promise<Effe
     (await engine.get(preparedKey(id)))!,
   )
   const span = spanFrom(rest.span!)
+  writeSet.owner = rest.owner
   if (txn) await writeShare(txn, resolve, span, at)
   if (endedLease) await at.deleteLeased(endedLease, span)
   if (!writeSet.isEmpty) shard.changedRevision = Math.max(shard.changedRevision, revision)

@@ -13,6 +13,7 @@ import {
   int64,
   message,
   repeated,
+  string,
 } from '../../protocol/protobuf/protobuf-message.ts'
 import { TxnRequest, TxnResponse } from '../messages.ts'
 import { StoredSpan } from '../mvcc/spans.ts'
@@ -72,6 +73,8 @@ export const Prepare = {
   lock: message(1, Lock),
   /** The keys that the coordinator takes this region to own. */
   span: message(2, StoredSpan),
+  /** The user towards whose share the puts of `txn` count. */
+  owner: string(7),
   txn: message(3, TxnRequest),
   endedLease: id64(4),
   gives: bool(5),

@@ -44,6 +44,9 @@ export function isLookedUp(engineKey: Buffer): boolean {
   return kind !== EVENT && kind !== HISTORY && kind !== LEASED
 }
 
+export const isLatestKey = (engineKey: Buffer): boolean => engineKey[0] === LATEST
+export const isHistoryKey = (engineKey: Buffer): boolean => engineKey[0] === HISTORY
+
 const CHANGE_BYTES = 12
 const KEY_END = Buffer.of(0, 1)
 
@@ -179,6 +182,11 @@ export function leaseKey(lease: bigint): Buffer {
 /** Returns the place of the last answer to a user. The name is empty if the client did not have to log in. */
 export function sessionKey(lease: bigint, user: string): Buffer {
   return prefixed(SESSION, Buffer.concat([leaseBytes(lease), Buffer.from(user)]))
+}
+
+/** Returns undefined unless `sessionKey` has made the engine key. */
+export function userOfSessionKey(engineKey: Buffer): string | undefined {
+  return engineKey[0] === SESSION ? engineKey.toString('utf8', 9) : undefined
 }
 
 /** Returns the range of the last answers to all users whose session is a lease. */

@@ -43,7 +43,7 @@ export const DeferredRead = {
 export type DeferredRead = DecodedMessage<typeof DeferredRead>
 
 /** Size of the results that a response has itself. */
-const RESULT_BYTES_MAX = 64 << 10
+export const RESULT_BYTES_MAX = 64 << 10
 /**
  * Number of neighbouring keys from which on one range deletion is cheaper for the engine than single ones.
  */

@@ -8,7 +8,7 @@
  * A scan costs as much as the keys that it passes, however many versions they have.
  */
 import { isPromise } from '../../base/built-ins.ts'
-import { bytes, encodeMessage, id64, int64 } from '../../protocol/protobuf/protobuf-message.ts'
+import { bytes, encodeMessage, id64, int64, string } from '../../protocol/protobuf/protobuf-message.ts'
 import { ProtobufReader } from '../../protocol/protobuf/protobuf-reader.ts'
 import { compareKeys } from '../../storage/engine/key-order.ts'
 import {
@@ -20,7 +20,7 @@ import {
   type ScanOptions,
 } from '../../storage/engine.ts'
 import { KvError } from '../errors.ts'
-import type { KeyValue } from '../messages.ts'
+import { KeyValue } from '../messages.ts'
 import {
   type ChangePlace,
   endOf,
@@ -44,7 +44,12 @@ import { mergeByKey } from './merge-by-key.ts'
 export interface Version extends KeyValue, ChangePlace {
   /** The version as an engine has it, if it comes from there. */
   readonly stored?: Buffer
+  /** The user towards whose share it counts, unless this is empty; see `UserShares`. */
+  readonly owner?: string
 }
+
+/** A version on its way to another region. Clients never see the owner. */
+export const OwnedKeyValue = { ...KeyValue, owner: string(8) }
 
 /** The part of an engine, or of its snapshot, that views read. */
 export interface EngineReader extends Pick<KeyValueEngine, 'get'> {
@@ -126,6 +131,7 @@ const StoredVersion = {
   value: bytes(4),
   lease: id64(5),
   change: int64(6),
+  owner: string(7),
 }
 
 export function encodeVersion(version: Version): Buffer {
@@ -142,6 +148,7 @@ export function decodeVersion(key: Buffer, stored: Buffer): Version {
     value: NO_VALUE,
     lease: 0n,
     change: 0,
+    owner: '',
     stored,
   }
   for (const reader = new ProtobufReader(stored); !reader.isAtEnd; ) {
@@ -152,6 +159,7 @@ export function decodeVersion(key: Buffer, stored: Buffer): Version {
     else if (number === StoredVersion.value.number) version.value = reader.bytes()
     else if (number === StoredVersion.lease.number) version.lease = BigInt.asIntN(64, reader.varint())
     else if (number === StoredVersion.change.number) version.change = reader.integer()
+    else if (number === StoredVersion.owner.number) version.owner = reader.text()
     else reader.refuse(number << 3)
   }
   return version

@@ -43,6 +43,8 @@ export class WriteSet implements View {
   readonly #view: View
   /** Revision of the changes. */
   readonly revision: number
+  /** The owner of the versions that are put. */
+  owner = ''
   operations: Operation[] = []
   /** Size of the operations. */
   bytes = 0
@@ -117,6 +119,7 @@ export class WriteSet implements View {
       value,
       lease,
       change: this.#nextNumber,
+      owner: this.owner,
     }
     this.#puts.set(nameOf(key), version)
     if (this.changeCount++ < this.firstChange) return

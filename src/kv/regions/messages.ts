@@ -1,4 +1,5 @@
 /** The requests that brokers send to the leader of a region, and the network that carries them. */
+
 import {
   bool,
   bytes,
@@ -11,9 +12,10 @@ import {
   string,
 } from '../../protocol/protobuf/protobuf-message.ts'
 import { ShardResult } from '../machine/shard-messages.ts'
-import { Event, KeyValue, TxnResponse } from '../messages.ts'
+import { Event, TxnResponse } from '../messages.ts'
 import { StoredSpan } from '../mvcc/spans.ts'
 import { DeferredRead } from '../mvcc/transaction.ts'
+import { OwnedKeyValue } from '../mvcc/view.ts'
 
 /** The cluster, as the regions use it. `broker/kv` implements it. */
 export interface RegionNetwork {
@@ -52,10 +54,10 @@ export const Read = {
 export type Read = DecodedMessage<typeof Read>
 
 export const Page = {
-  versions: repeated(message(1, { ...KeyValue, change: int64(7) })),
+  versions: repeated(message(1, { ...OwnedKeyValue, change: int64(7) })),
   keys: repeated(bytes(2)),
   count: int64(3),
-  changes: repeated(message(4, { ...Event, change: int64(4) })),
+  changes: repeated(message(4, { ...Event, kv: message(2, OwnedKeyValue), change: int64(4) })),
   /** Whether the span has more after this page. */
   hasMore: bool(5),
 }

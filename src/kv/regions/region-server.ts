@@ -4,6 +4,7 @@
  *
  * Timers here affect only speed. A region without clients and without locks has none, and sends nothing.
  */
+
 import { type Clock, type Timer, waitAtMost } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
 import {
@@ -13,7 +14,7 @@ import {
 } from '../../protocol/protobuf/protobuf-message.ts'
 import { KvError } from '../errors.ts'
 import { decodeCommand } from '../machine/command.ts'
-import { costOf } from '../machine/cost.ts'
+import { chargeOfTxn, costOf, countsOf } from '../machine/cost.ts'
 import { ROOT } from '../machine/region-map.ts'
 import { requireOwned } from '../machine/shard-commands.ts'
 import type { Lock } from '../machine/shard-messages.ts'
@@ -21,6 +22,7 @@ import { footprintOf } from '../mvcc/footprint.ts'
 import { spanFrom } from '../mvcc/spans.ts'
 import type { Region } from '../region/region.ts'
 import type { RegionLog } from '../region/region-log.ts'
+import type { UserShares } from '../region/user-shares.ts'
 import type { Commits } from './commit.ts'
 import { Leadership } from './leadership.ts'
 import { LockQueue } from './lock-queue.ts'
@@ -50,6 +52,8 @@ export interface RegionServerOptions {
   readonly random: Random
   /** Returns whether the region may grow by some bytes. */
   readonly hasRoom: (bytes: number) => boolean
+  /** Without this, one user may fill the region. */
+  readonly shares?: UserShares | undefined
   /** Whether the root's leader wants reports, because it splits and merges by itself. */
   readonly reports: boolean
   /** Takes in a report. Only the root has this. */
@@ -136,9 +140,16 @@ export class RegionServer {
   }
 
   async #propose(encoded: Buffer, isAdmitted = false): Promise<NewResult> {
+    let release: (() => void) | undefined
     try {
-      const { txn, prepare } = decodeCommand(encoded)
-      const cost = costOf({ txn: txn ?? prepare?.txn })
+      const command = decodeCommand(encoded)
+      const { prepare } = command
+      const { txn, owner } = prepare ?? command
+      const cost = costOf({ txn })
+      if (cost > 0 && owner && this.#options.shares) {
+        release = await this.#options.shares.reserve(owner, chargeOfTxn(txn!), countsOf(txn!).copies)
+        if (!release) throw new KvError('NO_SPACE')
+      }
       if (cost > 0 && !this.#options.hasRoom(cost)) throw new KvError('NO_SPACE')
       const blockerAge = prepare && !isAdmitted && this.#queue.findOlder(prepare.lock!, prepare.lock!.age)
       if (blockerAge) return { error: 'LOCKED', result: { blockerAge } }
@@ -146,6 +157,8 @@ export class RegionServer {
       return { ...outcome, error: refusal }
     } catch (error) {
       return errorOf(error)
+    } finally {
+      release?.()
     }
   }
 

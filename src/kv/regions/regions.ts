@@ -26,6 +26,7 @@ import { Transactions } from './transactions.ts'
 export interface RegionsOptions extends Omit<OperationsOptions, 'commits'> {
   readonly rootLog: RegionLog
   readonly rootHasRoom: RegionServerOptions['hasRoom']
+  readonly rootShares?: RegionServerOptions['shares']
   /** Whether regions split and merge by the policy. */
   readonly isAutomatic: boolean
 }
@@ -53,7 +54,13 @@ export class Regions {
     this.transactions = new Transactions(root, commits, clock)
     this.admin = new Operations({ ...options, commits })
     this.#janitor = new Janitor({ root, commits, transactions: this.transactions, clock })
-    this.add({ id: ROOT, region: root, log: rootLog, hasRoom: options.rootHasRoom })
+    this.add({
+      id: ROOT,
+      region: root,
+      log: rootLog,
+      hasRoom: options.rootHasRoom,
+      shares: options.rootShares,
+    })
     root.observe({ onProgress: () => this.#startRounds(), onClosed: () => this.#close() })
     this.#startRounds()
     if (options.isAutomatic) this.#every(POLICY_MS, () => this.#followPolicy())
@@ -84,7 +91,7 @@ export class Regions {
   }
 
   /** Serves a replica of a region until it is closed. */
-  add(replica: Pick<RegionServerOptions, 'id' | 'region' | 'log' | 'hasRoom'>): void {
+  add(replica: Pick<RegionServerOptions, 'id' | 'region' | 'log' | 'hasRoom' | 'shares'>): void {
     const { id, region } = replica
     const { clock, isAutomatic: reports } = this.#options
     const onReport: RegionServerOptions['onReport'] = report => this.#policy.note(report, clock.mono())

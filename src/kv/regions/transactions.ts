@@ -90,6 +90,7 @@ export class Transactions {
   async #route(command: Command, footprint: Footprint, encoded: Buffer): Promise<Outcome> {
     const router = this.#router
     const { txn, session } = command
+    if (command.exceedsShare) return this.#firstAnswerOr(new KvError('NO_SPACE'), session)
     if (footprint.writes.length === 0 && !session) {
       const { revision, compactedRevision } = await router.now()
       const { txn: response, reads } = await this.#evaluate(txn!, footprint, revision, compactedRevision)
@@ -106,15 +107,29 @@ export class Transactions {
       return { revision, txn, reads }
     }
     const outcome = needsRoot ? undefined : await router.repeat(inOneRegion)
-    return outcome ?? this.#commits.run(attempt => this.#attempt(attempt, command, footprint))
+    try {
+      return outcome ?? (await this.#commits.run(attempt => this.#attempt(attempt, command, footprint)))
+    } catch (error) {
+      if (!isKvError(error, 'NO_SPACE')) throw error
+      return this.#firstAnswerOr(error, session)
+    }
   }
 
-  async #attempt(attempt: Attempt, { txn, session }: Command, footprint: Footprint): Promise<Answer> {
+  /** Throws the error of a write, unless it may have failed only because it was carried out before. */
+  async #firstAnswerOr(error: unknown, session: Command['session']): Promise<Answer> {
+    if (!session || !(error instanceof KvError)) throw error
+    await this.#root.whenCurrent()
+    const first = await this.#root.machine.atOnce(engine => findAnswer(engine, session))
+    if (first) return first
+    throw error
+  }
+
+  async #attempt(attempt: Attempt, { txn, session, owner }: Command, footprint: Footprint): Promise<Answer> {
     const map = await this.#router.map()
     const prepares = new Map(
       Array.from(ownersOf(map, footprint), ([region, span]) => {
         const lock = { ...claimIn(footprint, span), leases: [...new Set(footprint.leases)] }
-        return [region, { lock, span, txn: lock.writes.length > 0 ? txn : undefined }]
+        return [region, { lock, span, owner, txn: lock.writes.length > 0 ? txn : undefined }]
       }),
     )
     const stamps = (await attempt.prepare(prepares)).map(({ revision }) => revision)
@@ -129,12 +144,7 @@ export class Transactions {
         map,
       })
     } catch (error) {
-      if (!session || !(error instanceof KvError)) throw error
-      // The write may fail only because it was carried out before.
-      await this.#root.whenCurrent()
-      const first = await this.#root.machine.atOnce(engine => findAnswer(engine, session))
-      if (first) return first
-      throw error
+      return this.#firstAnswerOr(error, session)
     }
     const { branches, shares, readRevision, reads } = evaluated
     // The evaluation has read one moment of the store. Without changes, that is all.

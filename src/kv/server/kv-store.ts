@@ -8,7 +8,6 @@
  * with `serve`, whose responses may be streamed, and must then be released.
  */
 import type { Clock } from '../../base/clock.ts'
-import type { RpcCaller } from '../../base/rpc.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import {
   completeMessage,
@@ -56,7 +55,7 @@ import type { Regions } from '../regions/regions.ts'
 import { RoutedView } from '../regions/routed-reads.ts'
 import { afterCommit } from '../regions/router.ts'
 import { Contention } from './contention.ts'
-import { RequestLimiter } from './request-limiter.ts'
+import { RequestLimiter, type Writer } from './request-limiter.ts'
 import { RoutedResponder } from './routed-responder.ts'
 import type { StoreSpace } from './store-space.ts'
 import { Watches } from './watches.ts'
@@ -73,9 +72,7 @@ export interface KvStoreOptions {
 }
 
 /** The client of a request. */
-export interface Call {
-  readonly session?: Session | undefined
-  readonly caller?: RpcCaller | undefined
+export interface Call extends Writer {
   readonly headerOf: HeaderOf
 }
 
@@ -275,9 +272,13 @@ export class KvStore {
   }
 
   /** Carries out a transaction. With a session, it is carried out once, even if it is sent again. */
-  async transact(wanted: Partial<TxnRequest>, session?: Session, caller?: RpcCaller): Promise<TxnResponse> {
+  async transact(
+    wanted: Partial<TxnRequest>,
+    session?: Session,
+    { caller, owner }: Omit<Writer, 'session'> = {},
+  ): Promise<TxnResponse> {
     const txn = completeMessage(TxnRequest, wanted)
-    return collect(TxnResponse, await this.serveTxn(txn, { session, caller, headerOf }))
+    return collect(TxnResponse, await this.serveTxn(txn, { session, caller, owner, headerOf }))
   }
 
   async serveTxn(txn: TxnRequest, call: Call): Promise<AnyMessage<typeof TxnResponse>> {

@@ -46,27 +46,40 @@ export class Locks {
    * Takes a place at the end, with a value that others can read. With this lease, a participant keeps the
    * place that it has already. `newest` is the revision of the store in which that was found.
    */
-  async join(name: Buffer, lease: bigint, value: Buffer): Promise<{ place: LockWaiter; newest: number }> {
+  async join(
+    name: Buffer,
+    lease: bigint,
+    value: Buffer,
+    owner?: Owner,
+  ): Promise<{ place: LockWaiter; newest: number }> {
     const key = Buffer.concat([beginningOf(name), Buffer.from(lease.toString(16))])
-    const { succeeded, responses, header } = await this.#store.transact({
-      compare: [createdAt({ key, revision: 0 })],
-      success: [putOf(key, value, lease)],
-      failure: [completeMessage(RequestOp, { range: completeMessage(RangeRequest, { key }) })],
-    })
+    const { succeeded, responses, header } = await this.#store.transact(
+      {
+        compare: [createdAt({ key, revision: 0 })],
+        success: [putOf(key, value, lease)],
+        failure: [completeMessage(RequestOp, { range: completeMessage(RangeRequest, { key }) })],
+      },
+      undefined,
+      { owner },
+    )
     const newest = header!.revision!
     if (succeeded) return { place: { key, revision: newest }, newest }
     const present = responses![0]!.range!.kvs![0]! as KeyValue
     const place = { key, revision: present.createRevision }
-    if (!present.value.equals(value)) await this.update(place, lease, value)
+    if (!present.value.equals(value)) await this.update(place, lease, value, owner)
     return { place, newest }
   }
 
   /** Replaces the value of a place. Returns the new revision. Throws NOT_LEADER if the place is lost. */
-  async update(place: LockWaiter, lease: bigint, value: Buffer): Promise<number> {
-    const { succeeded, header } = await this.#store.transact({
-      compare: [createdAt(place)],
-      success: [putOf(place.key, value, lease)],
-    })
+  async update(place: LockWaiter, lease: bigint, value: Buffer, owner?: Owner): Promise<number> {
+    const { succeeded, header } = await this.#store.transact(
+      {
+        compare: [createdAt(place)],
+        success: [putOf(place.key, value, lease)],
+      },
+      undefined,
+      { owner },
+    )
     if (!succeeded) throw new KvError('NOT_LEADER')
     return header!.revision!
   }

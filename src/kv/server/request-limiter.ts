@@ -10,17 +10,20 @@
  *
  * Commands of the store itself do not come through here. So leases end also when clients send too much.
  */
+
+import type { Owner } from '../../base/owner-quota.ts'
 import type { RpcCaller } from '../../base/rpc.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { isKvError, KvError, Status } from '../errors.ts'
 import type { Limits } from '../limits.ts'
 import { decodeCommand, encodeCommand, type NewCommand } from '../machine/command.ts'
-import { costOf, countsOf } from '../machine/cost.ts'
+import { chargeOfTxn, costOf, countsOf, mayHaveLargeAnswer } from '../machine/cost.ts'
 import type { Outcome } from '../machine/machine.ts'
 import type { Session } from '../machine/sessions.ts'
 import type { TxnRequest } from '../messages.ts'
 import { KEY_BYTES_MAX } from '../mvcc/range.ts'
+import { RESULT_BYTES_MAX } from '../mvcc/transaction.ts'
 import { PLAN_LIMITS } from '../mvcc/transaction-plan.ts'
 import type { Region } from '../region/region.ts'
 import type { Contention } from './contention.ts'
@@ -42,11 +45,24 @@ const ITEM_BYTES = 2 << 10
 /** A transaction with up to this many of them stays decoded. */
 const KEPT_ITEMS_MAX = 4
 
+/** Appended to an encoded command, this sets its field. */
+const EXCEEDS_SHARE = encodeCommand({ exceedsShare: true })
+
+/** The client of a write. */
+export interface Writer {
+  readonly session?: Session | undefined
+  readonly caller?: RpcCaller | undefined
+  /** The user towards whose share the write counts; see `ClientRights.keyOwner`. */
+  readonly owner?: Owner
+}
+
 /** A command that the limits allow. */
 interface Submission {
   readonly encoded: Buffer
   /** Bytes that it adds to the store, as far as they are known. */
   readonly cost: number
+  /** Set if it needs room in the share of a user. */
+  readonly charge: { readonly owner: string; readonly bytes: number; readonly copies: number } | undefined
   /** Bytes of the memory for requests that it takes. */
   readonly weight: number
   readonly hasSession: boolean
@@ -87,7 +103,7 @@ export class RequestLimiter {
   /** Carries out a transaction, which may have to wait for its turn, and lets `respond` make its response. */
   async transact<T>(
     txn: TxnRequest,
-    { session, caller }: { readonly session?: Session | undefined; readonly caller?: RpcCaller | undefined },
+    { session, caller, owner }: Writer,
     respond: (outcome: Outcome) => Promise<T>,
   ): Promise<T> {
     // The name is a part of an engine key.
@@ -95,7 +111,7 @@ export class RequestLimiter {
       throw new KvError('REQUEST_TOO_LARGE')
     const newest = FeatureLevel.LARGE_KV_TRANSACTIONS
     const level = this.#options.featureLevel() >= newest ? newest : 0
-    return this.#submit(this.#prepare({ txn, session, level }, txn), caller, respond)
+    return this.#submit(this.#prepare({ txn, session, level, owner }, txn), caller, respond)
   }
 
   /** Serves a request that takes some bytes of memory until it is answered. Waits until they are free. */
@@ -127,6 +143,8 @@ export class RequestLimiter {
     return {
       encoded,
       cost: costOf(command),
+      charge:
+        txn && command.owner ? this.#chargeOf(txn, command.owner, command.session !== undefined) : undefined,
       weight: encoded.length + items * ITEM_BYTES + copiedBytes,
       hasSession: command.session !== undefined,
       isTxn: txn !== undefined,
@@ -135,24 +153,45 @@ export class RequestLimiter {
     }
   }
 
+  #chargeOf(txn: TxnRequest, owner: string, hasSession: boolean): Submission['charge'] {
+    // In a store that is split, each region admits its own puts. The sessions stay in the root.
+    const putBytes = this.#options.region.machine.shard ? 0 : chargeOfTxn(txn)
+    const bytes = putBytes + (hasSession && mayHaveLargeAnswer(txn) ? RESULT_BYTES_MAX : 0)
+    return bytes > 0 ? { owner, bytes, copies: putBytes > 0 ? countsOf(txn).copies : 0 } : undefined
+  }
+
   /** Writes the command of a client to the log; see `Region.propose`. */
   #submit<T>(
     submission: Submission,
     caller: RpcCaller | undefined,
     respond: (outcome: Outcome) => Promise<T>,
   ) {
-    const { encoded, cost, weight, hasSession, competes, isTxn } = submission
+    const { encoded, cost, charge, weight, hasSession, competes, isTxn } = submission
     const { space, region } = this.#options
     return this.run(weight, async () => {
       // The client may have sent its next write meanwhile.
       if (caller?.hasGone) throw new KvError('TIMED_OUT')
-      // The machine knows whether a session repeats a write that was carried out when there was room.
-      const room = cost > 0 ? space.require(cost, isTxn && region.machine.shard !== undefined) : undefined
-      if (room) await (hasSession ? room.catch(() => {}) : room)
-      const outcome = await (competes ? this.#compete(submission, caller) : this.#propose(encoded, isTxn))
-      if (outcome.hiddenBytes) await space.require(outcome.hiddenBytes).catch(() => {}) // it raises the alarm
-      return respond(outcome)
+      const release = charge && (await space.shares.reserve(charge.owner, charge.bytes, charge.copies))
+      if (charge && !release) return respond(await this.#refuse(submission))
+      try {
+        // The machine knows whether a session repeats a write that was carried out when there was room.
+        const room = cost > 0 ? space.require(cost, isTxn && region.machine.shard !== undefined) : undefined
+        if (room) await (hasSession ? room.catch(() => {}) : room)
+        const outcome = await (competes ? this.#compete(submission, caller) : this.#propose(encoded, isTxn))
+        // This raises the alarm.
+        if (outcome.hiddenBytes) await space.require(outcome.hiddenBytes).catch(() => {})
+        return respond(outcome)
+      } finally {
+        release?.()
+      }
     })
+  }
+
+  /** Refuses a write that exceeds its user's share. A session that repeats one gets its first answer. */
+  #refuse({ encoded, hasSession }: Submission): Promise<Outcome> {
+    this.#options.limits.note('quota')
+    if (!hasSession) throw new KvError('NO_SPACE')
+    return this.#propose(Buffer.concat([encoded, EXCEEDS_SHARE]), true)
   }
 
   #compete({ encoded, hasSession, txn: kept }: Submission, caller: RpcCaller | undefined): Promise<Outcome> {

@@ -41,7 +41,7 @@ async function openStore() {
     void region.propose({ compact: { revision: region.machine.revision } })
     await clock.settle()
   }
-  return { fill, compact }
+  return { size, clock, put, fill, compact }
 }
 
 test('the quota limits the size of all revisions, not that of the files', async () => {
@@ -64,4 +64,18 @@ test('a compaction that forgets nothing makes no room', async () => {
 test('the quota also limits writes that are large beside it', async () => {
   const { fill } = await openStore()
   expect(await fill(() => 'a', 30_000)).toBeLessThan(QUOTA * 2)
+})
+
+test('where users have shares, writes that store nothing do not fill a store that is nearly full', async () => {
+  const { size, clock, put, fill, compact } = await openStore()
+  await fill(() => 'a')
+  await compact()
+  await put(95_000, 'b')
+  size.add(QUOTA) // starts a count
+  await clock.settle()
+  await size.shares.reserve('ann', 1, 0)
+  for (let count = 0; count < 30; count++) {
+    await clock.settle()
+    expect(size.add(1_000)).toBe(true)
+  }
 })

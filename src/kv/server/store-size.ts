@@ -5,17 +5,18 @@
  * reached the quota, the entries are counted. They are counted again after a compaction, because nothing else
  * makes room, and after much was added, because the sizes of additions are estimates.
  */
-import { type Clock, nextTurn } from '../../base/clock.ts'
+
+import type { Clock } from '../../base/clock.ts'
 import type { KeyValueEngine } from '../../storage/engine.ts'
 import type { EngineReader } from '../mvcc/view.ts'
 import type { Region } from '../region/region.ts'
+import { scanEntries } from '../region/scan-entries.ts'
+import { UserShares } from '../region/user-shares.ts'
 
 /** The size of the files is read again after clients have added this fraction of the quota. */
 const CHECK_SHARE = 1 / 256
 /** The entries are counted again after clients have added this fraction of the quota. */
 const RECOUNT_SHARE = 1 / 16
-/** Number of entries that are counted before other work may go on. */
-const CHUNK = 256
 
 /** Returns the size of the files, or the memory of an engine that has none. */
 export function engineBytesOf(engine: KeyValueEngine): number {
@@ -24,6 +25,7 @@ export function engineBytesOf(engine: KeyValueEngine): number {
 }
 
 export class StoreSize {
+  readonly shares: UserShares
   readonly #region: Region
   readonly #clock: Clock
   readonly #quota: number
@@ -42,6 +44,7 @@ export class StoreSize {
     this.#region = region
     this.#clock = clock
     this.#quota = quota
+    this.shares = new UserShares(region, clock, quota)
   }
 
   /** Size of the store. It can be smaller if nothing was counted since the last compaction. */
@@ -60,7 +63,9 @@ export class StoreSize {
     }
     if (this.#engineBytes + this.#addedBytes < this.#quota || this.#estimatedBytes < this.#quota) return true
     const hasRoom = this.#countedBytes + bytes < this.#quota
-    const hasGrown = this.#estimatedBytes - this.#countedBytes > this.#quota * RECOUNT_SHARE
+    // With shares, estimates must not raise the alarm: writes that store nothing inflate them too.
+    const hasGrown =
+      this.shares.isInUse || this.#estimatedBytes - this.#countedBytes > this.#quota * RECOUNT_SHARE
     const isCompacted = this.#region.machine.compactedRevision > this.#countedRevision
     // Without a compaction, another count cannot find room that the last one did not find.
     if (isCompacted || (hasRoom && hasGrown)) void this.#count()
@@ -87,17 +92,10 @@ export class StoreSize {
   }
 
   async #sizeOf(engine: EngineReader): Promise<number> {
-    const scan = engine.scan({}, { fillsCache: false })
     let bytes = 0
-    try {
-      for (;;) {
-        const entries = await scan.take(CHUNK)
-        if (entries.length === 0) return bytes
-        for (const { key, value } of entries) bytes += key.length + value.length
-        await nextTurn(this.#clock)
-      }
-    } finally {
-      scan.close()
-    }
+    await scanEntries(engine, this.#clock, ({ key, value }) => {
+      bytes += key.length + value.length
+    })
+    return bytes
   }
 }

@@ -6,11 +6,13 @@
  *
  * Only the disk of the leader counts. Without the others, the store goes on as long as a majority has room.
  */
+
 import type { Clock, Timer } from '../../base/clock.ts'
 import { KvError } from '../errors.ts'
 import type { Limits } from '../limits.ts'
 import { AlarmType, isOutOfSpace } from '../machine/alarms.ts'
 import type { Region } from '../region/region.ts'
+import type { UserShares } from '../region/user-shares.ts'
 import { StoreSize } from './store-size.ts'
 
 export interface StoreSpaceOptions {
@@ -43,6 +45,10 @@ export class StoreSpace {
   /** Size of the store, as its quota counts it. */
   get bytes(): number {
     return this.#size.bytes
+  }
+
+  get shares(): UserShares {
+    return this.#size.shares
   }
 
   /** Notes that the root of several regions gets some bytes. Returns false if its quota does not allow it. */

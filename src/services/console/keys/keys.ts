@@ -186,10 +186,14 @@ async function compareAndSet(
   const changed = `nothing was written: the key has changed since revision ${input.revision}`
   if (input.revision > 0 && !user.node.isUsed) throw refusal(409, 'KEY_CHANGED', changed)
   const { store } = await user.node.open()
-  const { succeeded, header } = await store.transact({
-    compare: [completeMessage(Compare, { key, target: CompareTarget.MOD, modRevision: input.revision })],
-    success: [completeMessage(RequestOp, await prepare(key, store, user.rights.user))],
-  })
+  const { succeeded, header } = await store.transact(
+    {
+      compare: [completeMessage(Compare, { key, target: CompareTarget.MOD, modRevision: input.revision })],
+      success: [completeMessage(RequestOp, await prepare(key, store, user.rights.user))],
+    },
+    undefined,
+    { owner: user.rights.keyOwner },
+  )
   if (succeeded) return { revision: header!.revision! }
   if (input.revision === 0) throw refusal(409, 'KEY_EXISTS', 'this key exists already')
   throw refusal(409, 'KEY_CHANGED', changed)

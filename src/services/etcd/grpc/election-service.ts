@@ -33,17 +33,18 @@ export function electionMethods(node: StoreNode, random: Random, authorizer: KvA
       withoutStatus(async () => {
         const owner = await authorizer.ownerOf(headers)
         const lease = await leaseOf(store, random, request.lease, owner)
-        const { place, newest } = await locks.join(name, lease, value)
+        const { place, newest } = await locks.join(name, lease, value, await authorizer.keyOwnerOf(headers))
         const isFirst = await locks.whenFirst(name, place, signal, owner)
         if (isFirst === undefined) throw new KvError('NOT_LEADER')
         const leader = { name, key: place.key, rev: place.revision, lease }
         return { header: headerOf(node, newest), leader }
       }),
     ),
-    Proclaim: unary(ProclaimRequest, { header }, ({ leader, value }) =>
+    Proclaim: unary(ProclaimRequest, { header }, ({ leader, value }, headers) =>
       withoutStatus(async () => {
         const { key, rev, lease } = requireLeader(leader)
-        return { header: headerOf(node, await locks.update({ key, revision: rev }, lease, value)) }
+        const owner = await authorizer.keyOwnerOf(headers)
+        return { header: headerOf(node, await locks.update({ key, revision: rev }, lease, value, owner)) }
       }),
     ),
     Leader: unary(LeaderRequest, LeaderResponse, ({ name }, _headers, caller) =>

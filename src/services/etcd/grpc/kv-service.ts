@@ -37,6 +37,8 @@ export function kvMethods(node: StoreNode, authorizer: KvAuthorizer): EtcdMethod
   const header = (revision: number) => headerOf(node, revision)
   const writeOf = async (headers: RpcHeaders, caller: RpcCaller | undefined): Promise<Call> => ({
     session: await sessionOf(headers, authorizer),
+    // Hot path: a write without a login waits for no further promise.
+    owner: authorizer.isOpenTo(headers) ? undefined : await authorizer.keyOwnerOf(headers),
     caller,
     headerOf: header,
   })

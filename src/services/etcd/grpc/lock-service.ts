@@ -24,7 +24,12 @@ export function lockMethods(node: StoreNode, random: Random, authorizer: KvAutho
     Lock: waiting(LockRequest, LockResponse, ({ name, lease }, signal, headers) =>
       withoutStatus(async () => {
         const owner = await authorizer.ownerOf(headers)
-        const { place } = await locks.join(name, await leaseOf(store, random, lease, owner), NO_VALUE)
+        const { place } = await locks.join(
+          name,
+          await leaseOf(store, random, lease, owner),
+          NO_VALUE,
+          await authorizer.keyOwnerOf(headers),
+        )
         const revision = await locks.whenFirst(name, place, signal, owner)
         if (revision === undefined) throw new KvError('LOCK_LOST')
         return { header: headerOf(node, revision), key: place.key }

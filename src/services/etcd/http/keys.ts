@@ -215,7 +215,7 @@ async function changeIf(
       ],
     },
     await sessionOf(request.header, authorizer),
-    callerOf(request),
+    { caller: callerOf(request), owner: rights.keyOwner },
   )
   const response = responses?.[0]
   const revision = header?.revision

@@ -200,7 +200,10 @@ async function commit(
 ): Promise<HttpResponse> {
   const txn = await transaction.toRequest()
   await checkTransaction(rights, txn, store)
-  const { succeeded, header } = await store.transact(txn, session, callerOf(request))
+  const { succeeded, header } = await store.transact(txn, session, {
+    caller: callerOf(request),
+    owner: rights.keyOwner,
+  })
   if (succeeded) return json(200, { revision: header?.revision })
   const use = transaction.isolation === 'snapshot' ? 'written' : 'read'
   return json(409, { message: `something that the transaction has ${use} was changed: begin again` })
