@@ -565,6 +565,22 @@ describe('under memory pressure', () => {
     expect(memory.readAhead.bytes).toBe(0)
   })
 
+  test.each([
+    ['a request that waits', (client: ClientConnection) => client.receive(apiVersions(1))],
+    ['a throttle', (client: ClientConnection) => client.mute(60_000)],
+  ])('complete requests that are parked behind %s do not hold up others', (_, block) => {
+    memory = new RequestMemory(40_000)
+    desk.isOpen = false
+    for (const { client } of range(1, 10).map(() => open())) {
+      block(client)
+      client.receive(produce(2, 8_000))
+    }
+    const sender = open()
+    sender.peer.nextReadBytes = READ_BYTES_MIN
+    send(sender, produce(3, 50_000))
+    expect(desk.begun).toContain(3)
+  })
+
   test('tiny requests that wait do not keep a slab each', () => {
     desk.isOpen = false
     const traffic = Buffer.alloc(200_000)

@@ -78,6 +78,8 @@ export class ConnectionRequests {
   #declaredBytes = 0
   /** Exists from when the unfinished request finds the memory full until it is complete. */
   #claim: Claim | undefined
+  /** The size of the complete request that had an overdraft. Only the first of a queue can have had one. */
+  #overdrawnBytes: number | undefined
 
   constructor(options: ConnectionRequestsOptions) {
     this.#options = options
@@ -106,7 +108,10 @@ export class ConnectionRequests {
     // What has arrived stays counted. Otherwise the memory would look free for a moment, and wake all others.
     const takenBytes = this.#unfinishedBytes
     this.#unfinishedBytes = 0
-    memory.overdraftOf(bytes).addComplete(bytes)
+    if (this.hasOverdraft) {
+      this.#overdrawnBytes = bytes
+      this.#overdraft.addComplete(bytes)
+    }
     this.#removeClaim()
     part.take(bytes - takenBytes)
     if (this.#count > IN_FLIGHT_MIN) memory.small.take(QUEUED_BYTES)
@@ -124,6 +129,8 @@ export class ConnectionRequests {
     const part = memory.partOf(bytes)
     if (part === memory.large) this.#largeRequests--
     part.give(bytes)
+    if (bytes !== this.#overdrawnBytes) return
+    this.#overdrawnBytes = undefined
     memory.overdraftOf(bytes).addComplete(-bytes)
   }
 

@@ -49,7 +49,10 @@ export class Overdraft {
     this.#completeBytesMax = completeBytesMax
   }
 
-  /** Counts a complete request of this class. A negative number removes it. */
+  /**
+   * Counts a request that was completed with a grant. A negative number removes it. Other requests must not
+   * count, because a client can park them behind a long Fetch or a throttle.
+   */
   addComplete(bytes: number): void {
     this.#completeBytes += bytes
     if (bytes < 0 && this.#line.size > 0) this.#grantWaiting()

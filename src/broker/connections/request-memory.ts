@@ -13,12 +13,12 @@ const SMALL_PART = 0.25
 /** Memory for `ReadWindow`, as a fraction of the limit and in addition to it. */
 const READ_AHEAD_PART = 0.5
 /**
- * The size classes. Complete requests of a class may take `piledParts` times their part of the memory.
+ * The size classes. Complete requests that had an overdraft may take `piledParts` times their part.
  * Producers send at most 1 MiB by default, and hundreds of them may wait for one slow partition.
  */
 const SIZE_CLASSES = [
-  { bytesMax: SMALL_REQUEST_BYTES_MAX, piledParts: 4 },
-  { bytesMax: 2 << 20, piledParts: 4 },
+  { bytesMax: SMALL_REQUEST_BYTES_MAX, piledParts: 3 },
+  { bytesMax: 2 << 20, piledParts: 3 },
   { bytesMax: 16 << 20, piledParts: 1 },
   { bytesMax: Infinity, piledParts: 1 },
 ]
