@@ -713,6 +713,18 @@ describe('a client is closed', () => {
     expect(clock.timers).toBe(0)
   })
 
+  test('when it is paused behind a long poll for the idle time, because it may have left unnoticed', async () => {
+    const handlers = desk.handlers().map(one => ({ ...one, waits: true }))
+    const [paused, polling] = [open({ idleMs: 60_000 }, handlers), open({ idleMs: 60_000 }, handlers)]
+    desk.isOpen = false
+    send(polling, apiVersions(1))
+    send(paused, Buffer.concat([apiVersions(1), produce(2, 70_000)]))
+    await clock.advance(59_000)
+    expect(paused.peer.isDestroyed).toBe(false)
+    await clock.advance(11_000)
+    expect([paused.peer.isDestroyed, polling.peer.isDestroyed, counters.idle]).toEqual([true, false, 1])
+  })
+
   test('when it sends a request too slowly', async () => {
     const { peer, client } = open()
     const frame = apiVersions(1)

@@ -287,6 +287,10 @@ export class ClientConnection implements Session, WatchedConnection {
     return this.#isPaused && !this.#mute.isOn
   }
 
+  get isParked(): boolean {
+    return this.isPaused && this.#slots[0]?.handler?.waits === true
+  }
+
   get isMuted(): boolean {
     return this.#mute.isOn
   }

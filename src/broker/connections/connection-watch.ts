@@ -48,6 +48,8 @@ export interface WatchedConnection {
   readonly requests: Pick<ConnectionRequests, 'holdsScarceMemory' | 'hasOverdraft' | 'holdsUpOthers'>
   /** Whether the broker has stopped reading from the connection because a limit is reached. */
   readonly isPaused: boolean
+  /** Whether it is paused behind a request that may wait for as long as the client has asked. */
+  readonly isParked: boolean
   /** Whether the client is throttled. */
   readonly isMuted: boolean
   /** Updates the number of response bytes that the client has not read. Called before each check. */
@@ -164,6 +166,8 @@ export class ConnectionWatch {
       const isInTheWay = requests.holdsScarceMemory && now - this.lastActivity >= SILENT_MS
       return isInTheWay || now >= deadline ? 'slowRequests' : undefined
     }
-    return !this.#connection.hasRequests && now - this.lastActivity >= idleMs ? 'idle' : undefined
+    // A paused socket does not report that its client has left, and a Fetch may wait for weeks.
+    const mayBeIdle = !this.#connection.hasRequests || this.#connection.isParked
+    return mayBeIdle && now - this.lastActivity >= idleMs ? 'idle' : undefined
   }
 }
