@@ -8,6 +8,7 @@
  * with `serve`, whose responses may be streamed, and must then be released.
  */
 import type { Clock } from '../../base/clock.ts'
+import type { RpcCaller } from '../../base/rpc.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import {
   completeMessage,
