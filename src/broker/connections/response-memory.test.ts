@@ -53,3 +53,23 @@ test('when memory is full, a few reads run at a time and in order, but cached re
   for (let i = 0; i < 8; i++) reserveNow(memory, MIB)
   expect(memory.reserve(MIB, inFile)).toBeInstanceOf(Promise)
 })
+
+test.each([60, 600])(
+  '%i fetches of one byte that each find a huge batch stay below the critical level',
+  async count => {
+    const memory = new ResponseMemory(32 * MIB)
+    let served = 0
+    const fetch = async () => {
+      const reservation = await memory.reserve(1, inFile)
+      reservation.settle(20 * MIB)
+      served++
+    }
+    for (let i = 0; i < count; i++) void fetch()
+    for (let sent = 0; sent < count; sent++) {
+      await new Promise(setImmediate)
+      expect(memory.isCritical).toBe(false)
+      memory.add(-20 * MIB)
+    }
+    expect([served, memory.bytes]).toEqual([count, 0])
+  },
+)

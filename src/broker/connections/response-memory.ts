@@ -6,7 +6,6 @@
  * same free memory, and exceed the limit. When the memory is full, fetches still succeed, but slowly:
  *
  * - A response gets at most one share (256 KiB).
- * - Only eight fetches read from disk at the same time.
  * - A client with more than one share of unread responses gets no further response until it has read them.
  *
  * A batch is never split, and other responses cannot shrink at all, so usage can still grow with the number
@@ -15,16 +14,14 @@
  *   overdrawn   4 × the limit    large requests and queries wait, and `slow-readers` closes stalled clients
  *   blocked     6 ×              fetches wait too
  *   critical    8 ×              the clients with the most unread bytes are closed at once
+ *
+ * A read from disk may find a batch of any size, whatever it has reserved. So each one needs the room of a
+ * whole limit below the critical level: eight can run at a time, and fewer as the memory fills.
  */
 import { Queue } from '../../base/queue.ts'
 
 /** The largest size of a fetch response, in bytes, while the memory is full. */
 export const SHARE_BYTES = 256 << 10
-/**
- * The number of fetches that may read from disk at the same time while the memory is full. Other fetches wait
- * for their turn.
- */
-const SHARES_READ_MAX = 8
 /** The further levels are multiples of at least this size, because a few responses must fit below them. */
 const LEVEL_BYTES_MIN = 16 << 20
 
@@ -42,7 +39,8 @@ export interface Reservation {
 export class ResponseMemory {
   readonly bytesMax: number
   #bytes = 0
-  #sharesBeingRead = 0
+  #reads = 0
+  #isDraining = false
   readonly #waiting = new Queue<() => void>()
   /** The number of times that the limit was exceeded. */
   timesExhausted = 0
@@ -71,7 +69,7 @@ export class ResponseMemory {
   }
 
   get #isBlocked(): boolean {
-    return this.#bytes > 6 * this.#levelBytes
+    return this.#isDraining || this.#bytes > 6 * this.#levelBytes
   }
 
   get isCritical(): boolean {
@@ -79,40 +77,40 @@ export class ResponseMemory {
   }
 
   /**
-   * Reserves memory for a read of at most `wantedBytes`, and returns the reservation. If the response memory
-   * is full, a read from disk might have to wait for its turn. The function then returns a promise of the
-   * reservation.
+   * Lets fetches wait until the memory is no longer overdrawn. They could keep large requests waiting for
+   * ever.
+   */
+  drain(): void {
+    this.#isDraining = this.isOverdrawn
+  }
+
+  /**
+   * Reserves memory for a read of at most `wantedBytes`, and returns the reservation, or a promise of it if
+   * the read must wait for its turn.
    *
-   * `isInMemory` returns whether the records are already in memory. It is called only if the response memory
-   * is full.
+   * `isInMemory` returns whether the records are already in memory. It is called only if a read from disk
+   * would have to wait.
    */
   reserve(wantedBytes: number, isInMemory: () => boolean): Reservation | Promise<Reservation> {
-    const share = Math.min(wantedBytes, SHARE_BYTES)
-    const free = this.bytesMax - this.#bytes
-    if (share <= free) return this.#take(Math.min(wantedBytes, free), () => {})
-    if (!this.#isBlocked && isInMemory()) return this.#take(share, () => {})
-    const takeShare = () => {
-      this.#sharesBeingRead++
-      return this.#take(share, () => {
-        this.#sharesBeingRead--
-        this.#admitWaiting()
-      })
-    }
-    if (this.#mayRead) return takeShare()
-    return new Promise(resolve => this.#waiting.push(() => resolve(takeShare())))
+    if (this.#mayRead) return this.#take(wantedBytes, 1)
+    if (!this.#isBlocked && isInMemory()) return this.#take(wantedBytes, 0)
+    return new Promise(resolve => this.#waiting.push(() => resolve(this.#take(wantedBytes, 1))))
   }
 
   get #mayRead(): boolean {
-    return this.#sharesBeingRead < SHARES_READ_MAX && !this.#isBlocked
+    return this.#bytes < (8 - this.#reads) * this.#levelBytes && !this.#isBlocked
   }
 
-  #take(bytes: number, settled: () => void): Reservation {
+  #take(wantedBytes: number, reads: 0 | 1): Reservation {
+    const bytes = Math.min(wantedBytes, Math.max(SHARE_BYTES, this.bytesMax - this.#bytes))
+    this.#reads += reads
     this.add(bytes)
     return {
       bytes,
       settle: usedBytes => {
+        this.#reads -= reads
         this.add(usedBytes - bytes)
-        settled()
+        this.#admitWaiting()
       },
     }
   }
@@ -128,8 +126,10 @@ export class ResponseMemory {
     if (this.isExhausted && !wasExhausted) this.timesExhausted++
     if (this.isOverdrawn && !wasOverdrawn) this.timesOverdrawn++
     if ((this.isOverdrawn && !wasOverdrawn) || (this.isCritical && !wasCritical)) this.onPressure()
-    if (!wasOverdrawn || bytes >= 0) return
-    this.#admitWaiting()
-    if (!this.isOverdrawn) this.onRoom()
+    if (wasOverdrawn && !this.isOverdrawn) {
+      this.#isDraining = false
+      this.onRoom()
+    }
+    if (bytes < 0) this.#admitWaiting()
   }
 }

@@ -15,6 +15,7 @@ function withUnread(...mebibytes: number[]) {
   const readers = mebibytes.map(size => ({
     pendingBytes: size * MIB,
     sendProgress: 0,
+    usage: { bytesOut: 0 },
     isClosed: false,
     measureUnread() {},
     read(bytes: number) {
@@ -51,11 +52,31 @@ test('nobody is closed if clients read fast enough to make room', async () => {
   expect(closed()).toEqual([false, false])
 })
 
-test('the largest of the clients that read only a trickle is closed', async () => {
-  const { clock, readers, closed } = withUnread(30, 40)
-  for (const reader of readers) reader.read(1)
-  await clock.advance(2_000)
-  expect(closed()).toEqual([false, true])
+test('as many of the clients that read only a trickle are closed as it takes, the largest first', async () => {
+  const { clock, readers, closed } = withUnread(...Array(20).fill(3), ...Array(8).fill(5))
+  for (let seconds = 0; seconds < 10; seconds += 2) {
+    for (const reader of readers) reader.read(1)
+    await clock.advance(2_000)
+  }
+  expect(closed()).toEqual([...Array(20).fill(false), ...Array(8).fill(true)])
+})
+
+test('clients that read one response after another stay, and then make room for a large request', async () => {
+  const { clock, memory, readers, closed } = withUnread(30, 40)
+  const { serving } = new RequestResources(new RequestScheduler(clock), memory)
+  serving.wait('flow', MIB, () => {})
+  for (let seconds = 0; seconds < 10; seconds += 2) {
+    for (const reader of readers) {
+      reader.sendProgress++
+      reader.usage.bytesOut += reader.pendingBytes
+    }
+    await clock.advance(2_000)
+  }
+  const reservation = memory.reserve(MIB, () => true)
+  expect([closed(), isPromise(reservation)]).toEqual([[false, false], true])
+  readers[0]!.read(30 * MIB)
+  await reservation
+  expect(serving.waitingCount).toBe(0)
 })
 
 test('at the critical level, the largest is closed at once', async () => {
