@@ -142,6 +142,36 @@ describe('requests', () => {
     await expect.poll(() => [desk.begun, closedTimes(), memory.bytes]).toEqual([[1, 2, 3], 1, 0])
   })
 
+  test.each([false, true])(
+    'of a producer that has left start after another request (a long poll: %s)',
+    async waits => {
+      const { client, closedTimes } = open(
+        {},
+        desk.handlers().map(one => ({ ...one, waits: waits && !one.overlaps })),
+      )
+      desk.isOpen = false
+      client.receive(Buffer.concat([apiVersions(1), produce(2)]))
+      client.disconnected()
+      desk.isOpen = true
+      desk.answerOne()
+      await clock.settle()
+      await vi.waitUntil(closedTimes)
+      expect(desk.begun).toEqual([1, 2])
+    },
+  )
+
+  test('that a client has left behind a long poll are dropped like an idle connection', async () => {
+    const { client, closedTimes } = open(
+      { idleMs: 60_000 },
+      desk.handlers().map(one => ({ ...one, waits: !one.overlaps })),
+    )
+    desk.isOpen = false
+    client.receive(Buffer.concat([apiVersions(1), produce(2)]))
+    client.disconnected()
+    await clock.advance(70_000)
+    expect(closedTimes()).toBe(1)
+  })
+
   test('that still run count towards the limits after their client has left', async () => {
     const { client, onSettled } = open()
     desk.isOpen = false

@@ -20,7 +20,7 @@
  *   drained       the client has read its responses, so waiting requests may start
  *   closeFor      the client is idle, sends too slowly, or does not read its responses (`connection-watch`)
  *   end           the broker closes: requests that have started are answered, others are dropped
- *   disconnected  the client has left: what it has produced with acks=0 still starts
+ *   disconnected  the client has left: what it has produced still starts
  *   closed        everything that the connection holds is released, except the requests that still run
  *   #settle       such a request ends. Until then it counts, so that reconnecting cannot pile up work
  */
@@ -288,7 +288,7 @@ export class ClientConnection implements Session, WatchedConnection {
   }
 
   get isParked(): boolean {
-    return this.isPaused && this.#slots[0]?.handler?.waits === true
+    return (this.isPaused || this.isDisconnected) && this.#slots[0]?.handler?.waits === true
   }
 
   get isMuted(): boolean {
@@ -645,13 +645,16 @@ export class ClientConnection implements Session, WatchedConnection {
 
   /**
    * Must be called when the socket has closed. A producer with acks=0 may leave as soon as it has sent, so
-   * its requests still start if only the broker has delayed them.
+   * Produce requests that have arrived still start, as in Kafka.
    */
   disconnected(): void {
     this.isDisconnected = true
     if (this.#suspensions > 0 && this.#outlivesClient) return
-    const hasUnstarted = this.#started < this.#slots.length || this.#backlog !== undefined
-    if (!this.producesWithoutAcks || !hasUnstarted || this.#slots[0]?.handler?.waits) this.closed()
+    const unstarted = this.#slots.slice(this.#started)
+    const mayHaveRecords = this.producesWithoutAcks
+      ? unstarted.length > 0 || this.#backlog !== undefined
+      : unstarted.some(({ handler }) => handler?.overlaps)
+    if (!mayHaveRecords) this.closed()
   }
 
   /** Releases everything that the connection holds, after the socket has been closed. */

@@ -48,7 +48,9 @@ export interface WatchedConnection {
   readonly requests: Pick<ConnectionRequests, 'holdsScarceMemory' | 'hasOverdraft' | 'holdsUpOthers'>
   /** Whether the broker has stopped reading from the connection because a limit is reached. */
   readonly isPaused: boolean
-  /** Whether it is paused behind a request that may wait for as long as the client has asked. */
+  /**
+   * Whether it is paused or disconnected behind a request that may wait for as long as the client has asked.
+   */
   readonly isParked: boolean
   /** Whether the client is throttled. */
   readonly isMuted: boolean
