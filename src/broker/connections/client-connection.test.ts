@@ -470,7 +470,7 @@ describe('a client is not read', () => {
       client.receive(frame.subarray(0, 10_000))
       if (!peer.isPaused) client.receive(frame.subarray(10_000))
     }
-    expect(desk.begun).toHaveLength(4)
+    expect(desk.begun).toHaveLength(5)
   })
 
   test('but closed when others wait for its large request and it sends only a trickle', async () => {
@@ -609,6 +609,19 @@ describe('under memory pressure', () => {
     sender.peer.nextReadBytes = READ_BYTES_MIN
     send(sender, produce(3, 50_000))
     expect(desk.begun).toContain(3)
+  })
+
+  test("one user's requests that wait to be served leave room for another user's", () => {
+    desk.isOpen = false
+    for (let count = 0; count < 100; count++) {
+      const sender = open()
+      sender.peer.nextReadBytes = READ_BYTES_MIN
+      send(sender, produce(1, 100_000))
+    }
+    const other = open()
+    other.client.admit({ user: 'ann' })
+    send(other, produce(2, 500_000))
+    expect(desk.begun.at(-1)).toBe(2)
   })
 
   test('tiny requests that wait do not keep a slab each', () => {

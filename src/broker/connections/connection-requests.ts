@@ -78,8 +78,8 @@ export class ConnectionRequests {
   #declaredBytes = 0
   /** Exists from when the unfinished request finds the memory full until it is complete. */
   #claim: Claim | undefined
-  /** The size of the complete request that had an overdraft. Only the first of a queue can have had one. */
-  #overdrawnBytes: number | undefined
+  /** The claim of a complete request. Only the first of a queue can have one. */
+  #completeClaim: Claim | undefined
 
   constructor(options: ConnectionRequestsOptions) {
     this.#options = options
@@ -109,10 +109,10 @@ export class ConnectionRequests {
     const takenBytes = this.#unfinishedBytes
     this.#unfinishedBytes = 0
     if (this.hasOverdraft) {
-      this.#overdrawnBytes = bytes
-      this.#overdraft.addComplete(bytes)
-    }
-    this.#removeClaim()
+      this.#completeClaim = this.#claim!
+      this.#claim = undefined
+      this.#overdraft.complete(this.#completeClaim)
+    } else this.#removeClaim()
     part.take(bytes - takenBytes)
     if (this.#count > IN_FLIGHT_MIN) memory.small.take(QUEUED_BYTES)
   }
@@ -128,10 +128,10 @@ export class ConnectionRequests {
     const { memory } = this.#options
     const part = memory.partOf(bytes)
     if (part === memory.large) this.#largeRequests--
+    const claim = this.#completeClaim?.bytes === bytes ? this.#completeClaim : undefined
+    if (claim) this.#completeClaim = undefined
     part.give(bytes)
-    if (bytes !== this.#overdrawnBytes) return
-    this.#overdrawnBytes = undefined
-    memory.overdraftOf(bytes).addComplete(-bytes)
+    if (claim) memory.overdraftOf(bytes).remove(claim)
   }
 
   /**
@@ -178,7 +178,7 @@ export class ConnectionRequests {
   }
 
   get hasOverdraft(): boolean {
-    return this.#claim?.isGranted === true
+    return this.#claim?.state === 'arriving'
   }
 
   /** Whether other requests wait for the overdraft that the unfinished one has. */
@@ -255,9 +255,9 @@ export class ConnectionRequests {
     if (this.#unfinishedBytes === 0 || this.#count > 0 || mute.isOn) return false
     if (!this.#claim) {
       const bytes = this.#declaredBytes
-      this.#claim = { owner: owner(), bytes, sinceMs: clock.mono(), isGranted: false, onGranted, evict }
+      this.#claim = { owner: owner(), bytes, sinceMs: clock.mono(), state: 'waiting', onGranted, evict }
       this.#overdraft.add(this.#claim)
     }
-    return this.#claim.isGranted
+    return this.hasOverdraft
   }
 }

@@ -14,83 +14,83 @@
 /** Time after which requests that wait behind their owner's stalled ones are presumed to have stalled too. */
 const BEHIND_STALLS_MS = 8_000
 
-/** An unfinished request that needs the overdraft. */
+/** A request that needs the overdraft, until it is served. */
 export interface Claim {
   /** The user, or the network of a client without a login. */
   readonly owner: string
   /** The size that the request declares. */
   readonly bytes: number
   readonly sinceMs: number
-  isGranted: boolean
+  state: 'waiting' | 'arriving' | 'complete'
   /** Called when a claim is granted after it has waited. */
   readonly onGranted: () => void
   /** Closes the connection. */
   readonly evict: () => void
 }
 
-interface Account {
-  grantedBytes: number
+interface Usage {
+  arrivingBytes: number
+  /** Includes the requests that are complete, and wait to be served. */
+  heldBytes: number
+}
+
+interface Account extends Usage {
   readonly waiting: Claim[]
   firstStallMs?: number
 }
 
+const NO_USAGE: Readonly<Usage> = { arrivingBytes: 0, heldBytes: 0 }
+
 export class Overdraft {
-  readonly #grantedBytesMax: number
-  readonly #completeBytesMax: number
-  #grantedBytes = 0
-  #completeBytes = 0
+  readonly #limit: Readonly<Usage>
+  readonly #total = { ...NO_USAGE }
   readonly #accounts = new Map<string, Account>()
   /** The accounts whose claims wait. The first one has the next turn. */
   readonly #line = new Set<Account>()
 
-  /** Nothing is granted while complete requests, which wait to be served, exceed `completeBytesMax`. */
-  constructor(grantedBytesMax: number, completeBytesMax: number) {
-    this.#grantedBytesMax = grantedBytesMax
-    this.#completeBytesMax = completeBytesMax
-  }
-
-  /**
-   * Counts a request that was completed with a grant. A negative number removes it. Other requests must not
-   * count, because a client can park them behind a long Fetch or a throttle.
-   */
-  addComplete(bytes: number): void {
-    this.#completeBytes += bytes
-    if (bytes < 0 && this.#line.size > 0) this.#grantWaiting()
+  constructor(limit: Usage) {
+    this.#limit = limit
   }
 
   /** Grants a claim now, or lets it wait. The caller must `remove` it in either case. */
   add(claim: Claim): void {
-    const account = this.#accounts.get(claim.owner) ?? { grantedBytes: 0, waiting: [] }
+    const account = this.#accounts.get(claim.owner) ?? { ...NO_USAGE, waiting: [] }
     this.#accounts.set(claim.owner, account)
-    if (account.waiting.length === 0 && account.grantedBytes < this.#freeBytes) {
-      this.#grant(account, claim)
+    if (account.waiting.length === 0 && this.#hasRoomFor(account)) {
+      this.#setState(claim, 'arriving')
       return
     }
     account.waiting.push(claim)
     this.#line.add(account)
   }
 
+  /** Notes that the request of a granted claim has arrived. */
+  complete(claim: Claim): void {
+    this.#setState(claim, 'complete')
+    this.#grantWaiting()
+  }
+
   remove(claim: Claim): void {
     const account = this.#accounts.get(claim.owner)!
     const { waiting } = account
-    if (claim.isGranted) this.#count(account, -this.#weightOf(claim))
-    else waiting.splice(waiting.indexOf(claim), 1)
+    if (claim.state === 'waiting') waiting.splice(waiting.indexOf(claim), 1)
+    this.#count(claim, -1)
     if (waiting.length === 0) this.#line.delete(account)
-    if (waiting.length === 0 && account.grantedBytes === 0) this.#accounts.delete(claim.owner)
-    if (claim.isGranted) this.#grantWaiting()
+    if (waiting.length === 0 && account.heldBytes === 0) this.#accounts.delete(claim.owner)
+    if (claim.state !== 'waiting') this.#grantWaiting()
   }
 
   /** Returns whether requests wait for this one. Those of an owner that has used up its share do not. */
   holdsUpOthers(claim: Claim): boolean {
-    if (!claim.isGranted || this.#line.size === 0) return false
-    return this.#grantedBytes >= this.#grantedBytesMax || this.#line.has(this.#accounts.get(claim.owner)!)
+    if (claim.state !== 'arriving' || this.#line.size === 0) return false
+    return !this.#hasRoomFor(NO_USAGE) || this.#line.has(this.#accounts.get(claim.owner)!)
   }
 
   /** Called before a claim is removed because its request arrives too slowly. */
   onStalled(claim: Claim, nowMs: number): void {
     const account = this.#accounts.get(claim.owner)!
     const { waiting } = account
-    if (!claim.isGranted || waiting.length === 0) return
+    if (claim.state !== 'arriving' || waiting.length === 0) return
     // The newest request is the most likely to have a client that still sends.
     waiting.unshift(waiting.pop()!)
     account.firstStallMs ??= nowMs
@@ -99,33 +99,37 @@ export class Overdraft {
     for (const other of waiting.slice(1)) if (other.sinceMs <= overdueMs) other.evict()
   }
 
-  get #freeBytes(): number {
-    return this.#completeBytes > this.#completeBytesMax ? 0 : this.#grantedBytesMax - this.#grantedBytes
+  #hasRoomFor({ arrivingBytes, heldBytes }: Usage): boolean {
+    return (
+      arrivingBytes < this.#limit.arrivingBytes - this.#total.arrivingBytes &&
+      heldBytes < this.#limit.heldBytes - this.#total.heldBytes
+    )
   }
 
-  /** However large a request is, it leaves room for another owner. */
-  #weightOf({ bytes }: Claim): number {
-    return Math.min(bytes, Math.ceil(this.#grantedBytesMax / 2))
+  #setState(claim: Claim, state: Claim['state']): void {
+    this.#count(claim, -1)
+    claim.state = state
+    this.#count(claim, 1)
   }
 
-  #count(account: Account, bytes: number): void {
-    account.grantedBytes += bytes
-    this.#grantedBytes += bytes
-  }
-
-  #grant(account: Account, claim: Claim): void {
-    claim.isGranted = true
-    this.#count(account, this.#weightOf(claim))
+  #count({ owner, bytes, state }: Claim, sign: 1 | -1): void {
+    if (state === 'waiting') return
+    // However large a request is, it leaves room for another owner.
+    const weight = sign * Math.min(bytes, Math.ceil(this.#limit.arrivingBytes / 2))
+    for (const usage of [this.#accounts.get(owner)!, this.#total]) {
+      usage.heldBytes += weight
+      if (state === 'arriving') usage.arrivingBytes += weight
+    }
   }
 
   #grantWaiting(): void {
     for (const account of this.#line) {
-      if (this.#freeBytes <= 0) return
-      if (account.grantedBytes >= this.#freeBytes) continue
+      if (!this.#hasRoomFor(NO_USAGE)) return
+      if (!this.#hasRoomFor(account)) continue
       const claim = account.waiting.shift()!
       this.#line.delete(account)
       if (account.waiting.length > 0) this.#line.add(account)
-      this.#grant(account, claim)
+      this.#setState(claim, 'arriving')
       claim.onGranted()
     }
   }

@@ -13,14 +13,14 @@ const SMALL_PART = 0.25
 /** Memory for `ReadWindow`, as a fraction of the limit and in addition to it. */
 const READ_AHEAD_PART = 0.5
 /**
- * The size classes. Complete requests that had an overdraft may take `piledParts` times their part.
+ * The size classes. Until they are served, requests with an overdraft may take `heldParts` times their part.
  * Producers send at most 1 MiB by default, and hundreds of them may wait for one slow partition.
  */
 const SIZE_CLASSES = [
-  { bytesMax: SMALL_REQUEST_BYTES_MAX, piledParts: 3 },
-  { bytesMax: 2 << 20, piledParts: 3 },
-  { bytesMax: 16 << 20, piledParts: 1 },
-  { bytesMax: Infinity, piledParts: 1 },
+  { bytesMax: SMALL_REQUEST_BYTES_MAX, heldParts: 4 },
+  { bytesMax: 2 << 20, heldParts: 4 },
+  { bytesMax: 16 << 20, heldParts: 2 },
+  { bytesMax: Infinity, heldParts: 1 },
 ]
 
 /** Counts the request memory of the whole broker. */
@@ -38,7 +38,7 @@ export class RequestMemory {
     this.readAhead = new MemoryBudget(bytesMax * READ_AHEAD_PART)
     this.#overdrafts = SIZE_CLASSES.map(sizeClass => {
       const partBytes = this.partOf(sizeClass.bytesMax).bytesMax
-      return new Overdraft(partBytes, partBytes * sizeClass.piledParts)
+      return new Overdraft({ arrivingBytes: partBytes, heldBytes: partBytes * sizeClass.heldParts })
     })
   }
 
