@@ -42,7 +42,7 @@ export class TopicCreation {
   readonly #askController: AskController
   readonly #settings: SettingsReader
   readonly #ignored: IgnoredSettings
-  readonly #protection: TopicProtection
+  readonly protection: TopicProtection
 
   constructor(
     cluster: Cluster,
@@ -55,7 +55,7 @@ export class TopicCreation {
     this.#askController = askController
     this.#settings = settings
     this.#ignored = ignored
-    this.#protection = protection
+    this.protection = protection
   }
 
   /**
@@ -118,9 +118,10 @@ export class TopicCreation {
           `${name} must have one partition, which orders all schemas`,
         )
     }
-    this.#protection.requireEffective(name, wanted)
     requireTierRules({ name, wanted }, this.#settings, metadata)
-    return requireEnforceable(wanted, metadata)
+    // MirrorMaker and a restore copy the settings of their source, and a refusal would leave them without
+    // schemas.
+    return requireEnforceable(this.protection.withoutIgnored(name, wanted), metadata)
   }
 
   async #createThere({

@@ -136,7 +136,8 @@ function accepted(
       configs: null,
     }
   }
-  const overrides = new Map(topic.configs.map(({ name, value }) => [name, value ?? '']))
+  const wanted = new Map(topic.configs.map(({ name, value }) => [name, value ?? '']))
+  const overrides = context.broker.topicCreation.protection.withoutIgnored(topic.name, wanted)
   return {
     name: topic.name,
     topicId,

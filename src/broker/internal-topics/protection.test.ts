@@ -35,16 +35,17 @@ test('no stored setting of _schemas erases schemas or blocks new ones', () =>
     expect(await scene.register(1, 'other', '"long"')).toMatchObject({ id: 2 })
   }))
 
-test('a setting that _schemas would ignore is refused, at its creation and later', () =>
+test('a setting that _schemas would ignore is left out at its creation, and refused later', () =>
   play(async ({ cluster }) => {
-    const create = async (name: string, value: string) => {
-      const configs = [{ name, value }]
-      const topics = [{ name: '_schemas', numPartitions: 1, replicationFactor: 1, assignments: [], configs }]
-      const created = await cluster.ask(1, CreateTopics, { topics, timeoutMs: 5_000, validateOnly: false })
-      return errorName(created.topics[0]!.errorCode)
-    }
-    for (const [name, value] of HARMFUL) expect(await create(name, value), name).toBe('INVALID_CONFIG')
-    expect(await create('cleanup.policy', 'compact')).toBe('NONE') // as Confluent's registry does
+    const configs = Array.from(new Map(HARMFUL).set('cleanup.policy', 'compact'), ([name, value]) => ({
+      name,
+      value,
+    }))
+    const topics = [{ name: '_schemas', numPartitions: 1, replicationFactor: 1, assignments: [], configs }]
+    const created = await cluster.ask(1, CreateTopics, { topics, timeoutMs: 5_000, validateOnly: false })
+    expect(errorName(created.topics[0]!.errorCode)).toBe('NONE')
+    const stored = created.topics[0]!.configs!.map(({ name, value }) => [name, value])
+    for (const setting of HARMFUL) expect(stored).not.toContainEqual(setting)
     const set = (name: string, value: string) =>
       alterConfigs(cluster.client, { type: 'topic', name: '_schemas' }, [{ operation: 'set', name, value }])
     for (const [name, value] of HARMFUL)

@@ -53,14 +53,20 @@ export class TopicProtection {
     }
   }
 
+  /** Returns the settings that the partitions would obey. */
+  withoutIgnored(name: string, wanted: TopicOverrides): Map<string, string> {
+    const effective = this.#protect(name, wanted)?.effective ?? wanted
+    return new Map([...wanted].filter(([setting, value]) => value === effective.get(setting)))
+  }
+
   /**
    * Throws if the partitions would ignore a wanted setting. What is `present` already may stay, or no other
    * setting of the topic could change.
    */
-  requireEffective(name: string, wanted: TopicOverrides, present?: TopicOverrides): void {
-    const effective = this.#protect(name, wanted)?.effective ?? wanted
+  requireEffective(name: string, wanted: TopicOverrides, present: TopicOverrides): void {
+    const obeyed = this.withoutIgnored(name, wanted)
     for (const [setting, value] of wanted)
-      if (value !== effective.get(setting) && value !== present?.get(setting))
+      if (!obeyed.has(setting) && value !== present.get(setting))
         throw new KafkaError(
           'INVALID_CONFIG',
           `${setting}=${value} would have no effect: ${name} holds state of the brokers, and never loses or refuses its records. Leave this setting out`,

@@ -352,7 +352,7 @@ test('schemas come back once, and the ids of later ones are not used again', () 
       await createPlain(scene, '_schemas', new Map([['cleanup.policy', 'compact']]))
       const { client } = scene.cluster
       await client.requireTopic('_schemas')
-      // A stored setting that CreateTopics refuses must not stop the restore.
+      // A stored setting that the topic ignores must not stop the restore.
       const { admin } = [...scene.cluster.brokers.values()]
         .map(one => one.context.cluster)
         .find(one => one.isController)!

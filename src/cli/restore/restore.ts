@@ -128,13 +128,7 @@ async function createTopic(topic: PlannedTopic, options: RestoreOptions, report:
     configs.set(RESTORE_SOURCE, `${source.url}/${topicPrefix(name, topicId).slice(0, -1)}`)
   const replicationFactor =
     options.replicationFactor ?? Math.min(topic.replicationFactor, client.view.brokers.size)
-  const shape = { name, partitions, replicationFactor }
-  let [created] = await createTopics(client, [{ ...shape, configs }])
-  // An import or an earlier build may have stored a setting that this topic ignores, and a new one refuses.
-  if (name === SCHEMAS_TOPIC && created!.error?.error === 'INVALID_CONFIG') {
-    report.notes.push(`${name} gets its default settings, because ${created!.error.message}`)
-    created = (await createTopics(client, [{ ...shape, configs: new Map() }]))[0]
-  }
+  const [created] = await createTopics(client, [{ name, partitions, replicationFactor, configs }])
   if (created!.error) {
     report.problems.push(`${name} could not be created: ${created!.error.message}`)
     return undefined
