@@ -162,3 +162,14 @@ test.each([false, true])('the answers that sessions store count towards the shar
     await scene.expectRoomForOthers()
   }),
 )
+
+test('many sessions with small answers leave room for others', () =>
+  play(async scene => {
+    await scene.fill(() => scene.put('ann'))
+    const success = Array(120).fill({ request_delete_range: { key: base64('ann') } })
+    for (let lease = 1; lease <= 80; lease++) {
+      await scene.call('ann', 'lease/grant', { ID: lease, TTL: 600 })
+      if ((await scene.call('ann', 'kv/txn', { success }, sessionOf(lease, 1))).includes(FULL)) break
+    }
+    await scene.expectRoomForOthers()
+  }))

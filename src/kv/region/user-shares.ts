@@ -13,7 +13,7 @@
 import type { Clock } from '../../base/clock.ts'
 import { isFairShare, type Owner, OwnerQuota } from '../../base/owner-quota.ts'
 import type { Entry, Operation } from '../../storage/engine.ts'
-import { chargeOfKey } from '../machine/cost.ts'
+import { chargeOfKey, FREE_ANSWER_BYTES } from '../machine/cost.ts'
 import { isHistoryKey, isLatestKey, keyOfHistory, keyOfLatest, userOfSessionKey } from '../mvcc/keys.ts'
 import { PLAN_LIMITS } from '../mvcc/transaction-plan.ts'
 import { decodeVersion } from '../mvcc/view.ts'
@@ -26,19 +26,31 @@ const ADVANCE = 1 / 1_024
 const STALE_AFTER = 1 / 64
 /** and are then renewed for a user who has less room than this. So the user seldom waits for the scan. */
 const LOW_ROOM = 1 / 16
+/** Small answers of a user's sessions may take this fraction above the share, so that they can delete. */
+const SMALL_ANSWERS = 1 / 32
+
+class Sums extends OwnerQuota {
+  /** The answers of sessions, each up to the size of a small one. */
+  readonly answers = new OwnerQuota()
+
+  charge({ owner, bytes, isAnswer }: Charge): void {
+    this.add(owner, bytes)
+    if (isAnswer) this.answers.add(owner, Math.min(bytes, FREE_ANSWER_BYTES))
+  }
+}
 
 export class UserShares {
   readonly #region: Region
   readonly #clock: Clock
   readonly #quota: number
-  #stored = new OwnerQuota()
+  #stored = new Sums()
   /** The writes that were admitted, and are not applied yet. */
   readonly #reserved = new OwnerQuota()
   /** The state of the replica when the last complete scan began. */
   #scanned: { readonly replacements: number; readonly shape: string } | undefined
   #scanning: Promise<void> | undefined
   /** The sums of the scan that is under way. */
-  #next: OwnerQuota | undefined
+  #next: Sums | undefined
   #addedBytes = 0
   /** No value is larger, whether it is stored or admitted. */
   #largestValue = 0
@@ -55,15 +67,23 @@ export class UserShares {
 
   /**
    * Reserves room for a write, with a number of puts that copy a stored value. Returns the function to call
-   * when the write has ended, unless it is refused.
+   * when the write has ended, unless it is refused. `ownBytes` is 0 if it stores only the small answer of a
+   * session. Each wait for a scan goes through `wait`.
    */
-  async reserve(owner: string, ownBytes: number, copies: number): Promise<(() => void) | undefined> {
+  async reserve(
+    owner: string,
+    ownBytes: number,
+    copies: number,
+    wait = (scan: Promise<void>) => scan,
+  ): Promise<(() => void) | undefined> {
     if (this.#quota === Infinity) return () => {}
-    if (copies > 0 && !this.#scanned) await this.#scan()
-    const bytes = ownBytes + Math.min(copies * this.#largestValue, PLAN_LIMITS.copiedBytes)
+    if (copies > 0 && !this.#scanned) await wait(this.#scan())
+    const bytes =
+      (ownBytes || FREE_ANSWER_BYTES) + Math.min(copies * this.#largestValue, PLAN_LIMITS.copiedBytes)
+    const fits = () => this.#allows(owner, bytes) || (ownBytes === 0 && this.#allowsSmallAnswer(owner))
     // A scan that is under way may have begun before the compaction that makes room.
-    for (let scans = 0; scans < 2 && this.#isStale && !this.#allows(owner, bytes); scans++) await this.#scan()
-    if (!this.#allows(owner, bytes)) return undefined
+    for (let scans = 0; scans < 2 && this.#isStale && !fits(); scans++) await wait(this.#scan())
+    if (!fits()) return undefined
     if (this.#isStale && !this.#allows(owner, bytes + this.#quota * LOW_ROOM)) this.#scan().catch(() => {}) // the next write tries again
     this.#noteValue(ownBytes)
     this.#reserved.add(owner, bytes)
@@ -75,6 +95,10 @@ export class UserShares {
     if (this.#scanned?.replacements !== this.#region.machine.replacements)
       return held <= this.#quota * ADVANCE
     return isFairShare(held, this.#quota - this.#stored.used - this.#reserved.used - bytes)
+  }
+
+  #allowsSmallAnswer(owner: string): boolean {
+    return this.#stored.answers.heldBy(owner) + this.#reserved.heldBy(owner) <= this.#quota * SMALL_ANSWERS
   }
 
   get #isStale(): boolean {
@@ -99,7 +123,7 @@ export class UserShares {
     machine.onWritten = operations => this.#note(operations)
     const scanned = { replacements: machine.replacements, shape: this.#shape }
     await cleaner.run()
-    const [sums, addedBefore] = [new OwnerQuota(), this.#addedBytes]
+    const [sums, addedBefore] = [new Sums(), this.#addedBytes]
     this.#next = sums
     await machine.atOnce(engine =>
       scanEntries(engine, this.#clock, entry => {
@@ -117,8 +141,8 @@ export class UserShares {
       // An older version was charged when it was the latest.
       const charge = operation.type === 'put' && !isHistoryKey(operation.key) && chargeOf(operation)
       if (!charge) continue
-      this.#stored.add(charge.owner, charge.bytes)
-      this.#next?.add(charge.owner, charge.bytes)
+      this.#stored.charge(charge)
+      this.#next?.charge(charge)
       this.#addedBytes += charge.bytes
       this.#noteValue(charge.bytes)
     }
@@ -130,22 +154,29 @@ export class UserShares {
 }
 
 /** The total gets the real size of an entry, and the room that is kept for the deletion of a user's key. */
-function addEntry(sums: OwnerQuota, entry: Entry): void {
+function addEntry(sums: Sums, entry: Entry): void {
   sums.add(undefined, entry.key.length + entry.value.length)
   const charge = chargeOf(entry)
   if (!charge?.owner) return
-  sums.add(charge.owner, charge.bytes)
+  sums.charge(charge)
   sums.add(undefined, charge.futureBytes - charge.bytes)
 }
 
 /** Size of a change in the list of changes, without its key. */
 const EVENT_BYTES = 14
 
+interface Charge {
+  readonly owner: Owner
+  readonly bytes: number
+  readonly futureBytes: number
+  readonly isAnswer?: boolean
+}
+
 /** Returns undefined unless an entry is a version or the answer of a session. */
-function chargeOf({ key, value }: Entry): { owner: Owner; bytes: number; futureBytes: number } | undefined {
+function chargeOf({ key, value }: Entry): Charge | undefined {
   const user = userOfSessionKey(key)
   if (user !== undefined)
-    return { owner: user || undefined, bytes: key.length + value.length, futureBytes: 0 }
+    return { owner: user || undefined, bytes: key.length + value.length, futureBytes: 0, isAnswer: true }
   const isLatest = isLatestKey(key)
   if (!isLatest && (!isHistoryKey(key) || value.length === 0)) return undefined
   const version = decodeVersion(isLatest ? keyOfLatest(key) : keyOfHistory(key), value)

@@ -44,6 +44,8 @@ export interface RequestLimiterOptions {
 const ITEM_BYTES = 2 << 10
 /** A transaction with up to this many of them stays decoded. */
 const KEPT_ITEMS_MAX = 4
+/** Leases count towards no share of the quota. So users get at most one for this many of its bytes. */
+const QUOTA_BYTES_PER_LEASE = 256
 
 /** Appended to an encoded command, this sets its field. */
 const EXCEEDS_SHARE = encodeCommand({ exceedsShare: true })
@@ -135,7 +137,10 @@ export class RequestLimiter {
     const encoded = encodeCommand(command)
     const { max } = limits
     if (encoded.length > max.requestBytes) limits.refuse('requestBytes', 'REQUEST_TOO_LARGE')
-    if (command.grant && !region.leases.hasRoomFor(command.grant.owner, max.leases))
+    const leasesMax = command.grant?.owner
+      ? Math.min(max.leases, max.quota / QUOTA_BYTES_PER_LEASE)
+      : max.leases
+    if (command.grant && !region.leases.hasRoomFor(command.grant.owner, leasesMax))
       limits.refuse('leases', 'TOO_MANY_REQUESTS')
     const { items, copies } = countsOf(txn ?? {})
     // The quota learns of copied values only afterwards. So not too many of them must be on their way.
@@ -157,7 +162,9 @@ export class RequestLimiter {
     // In a store that is split, each region admits its own puts. The sessions stay in the root.
     const putBytes = this.#options.region.machine.shard ? 0 : chargeOfTxn(txn)
     const bytes = putBytes + (hasSession && mayHaveLargeAnswer(txn) ? RESULT_BYTES_MAX : 0)
-    return bytes > 0 ? { owner, bytes, copies: putBytes > 0 ? countsOf(txn).copies : 0 } : undefined
+    return bytes > 0 || hasSession
+      ? { owner, bytes, copies: putBytes > 0 ? countsOf(txn).copies : 0 }
+      : undefined
   }
 
   /** Writes the command of a client to the log; see `Region.propose`. */
@@ -169,11 +176,15 @@ export class RequestLimiter {
     const { encoded, cost, charge, weight, hasSession, competes, isTxn } = submission
     const { space, region } = this.#options
     return this.run(weight, async () => {
-      // The client may have sent its next write meanwhile.
-      if (caller?.hasGone) throw new KvError('TIMED_OUT')
-      const release = charge && (await space.shares.reserve(charge.owner, charge.bytes, charge.copies))
-      if (charge && !release) return respond(await this.#refuse(submission))
+      const release =
+        charge &&
+        (await space.shares.reserve(charge.owner, charge.bytes, charge.copies, scan =>
+          this.#waitWithoutMemory(scan, weight),
+        ))
       try {
+        // The client may have sent its next write meanwhile.
+        if (caller?.hasGone) throw new KvError('TIMED_OUT')
+        if (charge && !release) return respond(await this.#refuse(submission))
         // The machine knows whether a session repeats a write that was carried out when there was room.
         const room = cost > 0 ? space.require(cost, isTxn && region.machine.shard !== undefined) : undefined
         if (room) await (hasSession ? room.catch(() => {}) : room)
@@ -185,6 +196,16 @@ export class RequestLimiter {
         release?.()
       }
     })
+  }
+
+  /** A scan of a large store takes long, and the writes of other users need the memory meanwhile. */
+  async #waitWithoutMemory(scan: Promise<void>, weight: number): Promise<void> {
+    this.#memory.release(weight)
+    try {
+      await scan
+    } finally {
+      await this.#memory.acquire(weight)
+    }
   }
 
   /** Refuses a write that exceeds its user's share. A session that repeats one gets its first answer. */

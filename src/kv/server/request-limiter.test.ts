@@ -1,0 +1,27 @@
+import { expect, test } from 'vitest'
+import { MemoryStore } from '../../../test/support/memory-store.ts'
+import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'
+import { PutRequest, RequestOp } from '../messages.ts'
+
+const put = completeMessage(PutRequest, { key: Buffer.from('key'), value: Buffer.alloc(5_000) })
+const txn = { success: [completeMessage(RequestOp, { put })] }
+
+test('a write that waits for the scan of the shares does not hold up other writes', async () => {
+  const { store, region, clock } = await MemoryStore.open({ limits: { quota: 100_000, requestMemory: 1 } })
+  region.cleaner.run = () => new Promise(() => {}) // a scan begins with this
+  const written: string[] = []
+  void store.transact(txn, undefined, { owner: 'ann' }).then(() => written.push('ann'))
+  void store.transact(txn).then(() => written.push('root'))
+  await clock.settle()
+  expect(written).toEqual(['root'])
+})
+
+test('the leases of one user cannot fill a small quota', async () => {
+  const { store } = await MemoryStore.open({ limits: { quota: 10_000 } })
+  const grantMany = async () => {
+    for (let lease = 1n; lease < 200n; lease++)
+      await store.propose({ grant: { lease, ttl: 60, owner: 'ann' } })
+  }
+  await expect(grantMany()).rejects.toThrow('too many requests')
+  await store.propose({ grant: { lease: 200n, ttl: 60, owner: 'bob' } })
+})
