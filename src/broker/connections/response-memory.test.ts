@@ -73,3 +73,25 @@ test.each([60, 600])(
     expect([served, memory.bytes]).toEqual([count, 0])
   },
 )
+
+test('clients take turns at reading, and a fetch stops waiting when its connection closes', async () => {
+  const memory = new ResponseMemory(32 * MIB)
+  const [first] = Array.from({ length: 8 }, () => reserveNow(memory, 1))
+  const closing = Promise.withResolvers<void>()
+  const onClose = (run: () => void) => {
+    void closing.promise.then(run)
+    return () => {}
+  }
+  const order: string[] = []
+  const reads = ['ann', 'ann', 'ann', 'bob', 'gone'].map(async user => {
+    const connection = { isClosed: user === 'gone', onClose }
+    const reservation = await memory.reserve(1, inFile, { user, clientHost: '' }, connection)
+    order.push(user)
+    reservation.settle(0)
+  })
+  closing.resolve()
+  await closing.promise
+  first!.settle(0)
+  await Promise.all(reads)
+  expect([order, memory.bytes]).toEqual([['gone', 'ann', 'bob', 'ann', 'ann'], 7])
+})

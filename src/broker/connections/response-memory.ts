@@ -16,9 +16,11 @@
  *   critical    8 ×              the clients with the most unread bytes are closed at once
  *
  * A read from disk may find a batch of any size, whatever it has reserved. So each one needs the room of a
- * whole limit below the critical level: eight can run at a time, and fewer as the memory fills.
+ * whole limit below the critical level: eight can run at a time, and fewer as the memory fills. Clients
+ * take turns, so that the many connections of one cannot keep the others waiting.
  */
-import { Queue } from '../../base/queue.ts'
+import { FairQueue } from '../../base/collections/fair-queue.ts'
+import { flowOf } from '../requests/request-scheduler.ts'
 
 /** The largest size of a fetch response, in bytes, while the memory is full. */
 export const SHARE_BYTES = 256 << 10
@@ -35,13 +37,15 @@ export interface Reservation {
   settle(usedBytes: number): void
 }
 
+const NO_CLIENT = { user: '', clientHost: '' }
+
 /** Counts the response memory of the whole broker. */
 export class ResponseMemory {
   readonly bytesMax: number
   #bytes = 0
   #reads = 0
   #isDraining = false
-  readonly #waiting = new Queue<() => void>()
+  readonly #waiting = new FairQueue<() => void>()
   /** The number of times that the limit was exceeded. */
   timesExhausted = 0
   timesOverdrawn = 0
@@ -89,12 +93,27 @@ export class ResponseMemory {
    * the read must wait for its turn.
    *
    * `isInMemory` returns whether the records are already in memory. It is called only if a read from disk
-   * would have to wait.
+   * would have to wait. If `connection` closes meanwhile, the reservation is empty and allows no read.
    */
-  reserve(wantedBytes: number, isInMemory: () => boolean): Reservation | Promise<Reservation> {
+  reserve(
+    wantedBytes: number,
+    isInMemory: () => boolean,
+    client = NO_CLIENT,
+    connection?: { readonly isClosed: boolean; onClose(run: () => void): () => void },
+  ): Reservation | Promise<Reservation> {
     if (this.#mayRead) return this.#take(wantedBytes, 1)
     if (!this.#isBlocked && isInMemory()) return this.#take(wantedBytes, 0)
-    return new Promise(resolve => this.#waiting.push(() => resolve(this.#take(wantedBytes, 1))))
+    return new Promise(resolve => {
+      const flow = flowOf('', client)
+      const admit = () => {
+        stopWatching?.()
+        resolve(this.#take(wantedBytes, 1))
+      }
+      this.#waiting.push(flow, admit)
+      const stopWatching = connection?.onClose(() => {
+        if (connection.isClosed && this.#waiting.delete(flow, admit)) resolve(this.#take(0, 0))
+      })
+    })
   }
 
   get #mayRead(): boolean {

@@ -75,8 +75,12 @@ export async function readPartitions(
     limit,
     partitions.reduce((sum, wanted) => sum + bytesMaxOf(wanted), 0),
   )
-  const reserving = memoryOf(context).responses.reserve(wantedBytes, () =>
-    partitions.every(wanted => needsNoFile(wanted, context)),
+  const { session } = context
+  const reserving = memoryOf(context).responses.reserve(
+    wantedBytes,
+    () => partitions.every(wanted => needsNoFile(wanted, context)),
+    session,
+    session,
   )
   const room = isPromise(reserving) ? await reserving : reserving
   const budget = new Budget(room.bytes)
@@ -88,6 +92,7 @@ export async function readPartitions(
         await underWay.shift()
       const pause = fetched.length % PARTITIONS_PER_STEP === 0 && context.budget?.pause()
       if (pause) await pause
+      if (session.isClosed) break
       const granted = budget.grant(wanted)
       const one = readOne(wanted, request, context, granted, budget.usedBytes === 0)
       if (isPromise(one)) {

@@ -198,8 +198,10 @@ export class Acquisition {
       this.#bytesLeft,
       estimate > 0 ? Math.max(READ_BYTES_MIN, Math.ceil(estimate)) : FIRST_READ_BYTES,
     )
-    const reserving = responses.reserve(Math.max(0, wanted), () =>
-      partition.isInMemory(queue.core?.nextOffset ?? 0),
+    const reserving = responses.reserve(
+      Math.max(0, wanted),
+      () => partition.isInMemory(queue.core?.nextOffset ?? 0),
+      this.#context.session,
     )
     const room = isPromise(reserving) ? await reserving : reserving
     let slice: PartitionSlice | undefined
