@@ -219,6 +219,7 @@ describe('requests', () => {
   )
 
   test('are read in large chunks once their client has sent much', () => {
+    memory = new RequestMemory(64 << 20)
     const sender = open()
     send(sender, produce(1, 700_000))
     expect(sender.peer.nextReadBytes).toBe(READ_BYTES_MAX)

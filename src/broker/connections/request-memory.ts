@@ -10,8 +10,11 @@ import { Overdraft } from './overdraft.ts'
 
 const SMALL_REQUEST_BYTES_MAX = 64 << 10
 const SMALL_PART = 0.25
-/** Memory for `ReadWindow`, as a fraction of the limit and in addition to it. */
-const READ_AHEAD_PART = 0.5
+/**
+ * Memory for `ReadWindow`, as a fraction of the limit and in addition to it. One turn of the event loop may
+ * read all of it, and allocate four times as much.
+ */
+const READ_AHEAD_PART = 0.125
 /**
  * The size classes. Until they are served, requests with an overdraft may take `heldParts` times their part.
  * Producers send at most 1 MiB by default, and hundreds of them may wait for one slow partition.
