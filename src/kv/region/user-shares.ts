@@ -68,23 +68,19 @@ export class UserShares {
   /**
    * Reserves room for a write, with a number of puts that copy a stored value. Returns the function to call
    * when the write has ended, unless it is refused. `ownBytes` is 0 if it stores only the small answer of a
-   * session. Each wait for a scan goes through `wait`.
+   * session.
    */
-  async reserve(
-    owner: string,
-    ownBytes: number,
-    copies: number,
-    wait = (scan: Promise<void>) => scan,
-  ): Promise<(() => void) | undefined> {
+  async reserve(owner: string, ownBytes: number, copies: number): Promise<(() => void) | undefined> {
     if (this.#quota === Infinity) return () => {}
-    if (copies > 0 && !this.#scanned) await wait(this.#scan())
+    if (copies > 0 && !this.#scanned) await this.#scan()
     const bytes =
       (ownBytes || FREE_ANSWER_BYTES) + Math.min(copies * this.#largestValue, PLAN_LIMITS.copiedBytes)
     const fits = () => this.#allows(owner, bytes) || (ownBytes === 0 && this.#allowsSmallAnswer(owner))
     // A scan that is under way may have begun before the compaction that makes room.
-    for (let scans = 0; scans < 2 && this.#isStale && !fits(); scans++) await wait(this.#scan())
+    for (let scans = 0; scans < 2 && this.#isStale && !fits(); scans++) await this.#scan()
     if (!fits()) return undefined
-    if (this.#isStale && !this.#allows(owner, bytes + this.#quota * LOW_ROOM)) this.#scan().catch(() => {}) // the next write tries again
+    // If this scan fails, the next write tries again.
+    if (this.#isStale && !this.#allows(owner, bytes + this.#quota * LOW_ROOM)) this.#scan().catch(() => {})
     this.#noteValue(ownBytes)
     this.#reserved.add(owner, bytes)
     return () => this.#reserved.add(owner, -bytes)

@@ -6,11 +6,20 @@ import { PutRequest, RequestOp } from '../messages.ts'
 const put = completeMessage(PutRequest, { key: Buffer.from('key'), value: Buffer.alloc(5_000) })
 const txn = { success: [completeMessage(RequestOp, { put })] }
 
-test('a write that waits for the scan of the shares does not hold up other writes', async () => {
-  const { store, region, clock } = await MemoryStore.open({ limits: { quota: 100_000, requestMemory: 1 } })
+const copy = completeMessage(PutRequest, { key: put.key, ignoreValue: true })
+
+test.each([
+  ['puts', txn],
+  ['copies', { success: [completeMessage(RequestOp, { put: copy })] }],
+])('%s that wait for the scan of the shares do not hold up other writes', async (_, waiting) => {
+  const { store, region, clock } = await MemoryStore.open({
+    limits: { quota: 100_000, requestMemory: 30_000 },
+  })
   region.cleaner.run = () => new Promise(() => {}) // a scan begins with this
   const written: string[] = []
-  void store.transact(txn, undefined, { owner: 'ann' }).then(() => written.push('ann'))
+  for (let count = 0; count < 20; count++)
+    void store.transact(waiting, undefined, { owner: 'ann' }).then(() => written.push('ann'))
+  await clock.settle()
   void store.transact(txn).then(() => written.push('root'))
   await clock.settle()
   expect(written).toEqual(['root'])

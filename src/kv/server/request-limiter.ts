@@ -44,6 +44,8 @@ export interface RequestLimiterOptions {
 const ITEM_BYTES = 2 << 10
 /** A transaction with up to this many of them stays decoded. */
 const KEPT_ITEMS_MAX = 4
+/** The part of the memory for requests that one user with a share may take. */
+const OWNER_PART = 1 / 4
 /** Leases count towards no share of the quota. So users get at most one for this many of its bytes. */
 const QUOTA_BYTES_PER_LEASE = 256
 
@@ -67,6 +69,7 @@ interface Submission {
   readonly charge: { readonly owner: string; readonly bytes: number; readonly copies: number } | undefined
   /** Bytes of the memory for requests that it takes. */
   readonly weight: number
+  readonly owner: Owner
   readonly hasSession: boolean
   readonly isTxn: boolean
   /** Whether it is a transaction with comparisons, which may have to wait for its turn. */
@@ -79,6 +82,8 @@ export class RequestLimiter {
   readonly #options: RequestLimiterOptions
   /** One permit for each byte of the commands that are on their way. */
   readonly #memory: Semaphore
+  /** The same for each user with a share who has commands on their way. */
+  readonly #memoryByOwner = new Map<string, Semaphore>()
   #requests = 0
   #failed = 0
 
@@ -117,10 +122,12 @@ export class RequestLimiter {
   }
 
   /** Serves a request that takes some bytes of memory until it is answered. Waits until they are free. */
-  async run<T>(bytes: number, serve: () => Promise<T>): Promise<T> {
+  async run<T>(bytes: number, serve: () => Promise<T>, owner?: Owner): Promise<T> {
     const { limits } = this.#options
     if (this.#requests >= limits.max.requests) limits.refuse('requests', 'TOO_MANY_REQUESTS')
     this.#requests++
+    const own = owner ? this.#memoryOf(owner) : undefined
+    if (own) await own.acquire(bytes)
     const waiting = bytes > 0 ? this.#memory.acquire(bytes) : undefined
     try {
       if (waiting) limits.note('requestMemory')
@@ -129,7 +136,17 @@ export class RequestLimiter {
     } finally {
       this.#requests--
       this.#memory.release(bytes)
+      own?.release(bytes)
+      if (own && !own.isBusy) this.#memoryByOwner.delete(owner!)
     }
+  }
+
+  /** A user's writes may wait long for a scan of the shares, here or in another region. Others must go on. */
+  #memoryOf(owner: string): Semaphore {
+    const memory =
+      this.#memoryByOwner.get(owner) ?? new Semaphore(this.#options.limits.max.requestMemory * OWNER_PART)
+    this.#memoryByOwner.set(owner, memory)
+    return memory
   }
 
   #prepare(command: NewCommand, txn?: TxnRequest): Submission {
@@ -144,13 +161,16 @@ export class RequestLimiter {
       limits.refuse('leases', 'TOO_MANY_REQUESTS')
     const { items, copies } = countsOf(txn ?? {})
     // The quota learns of copied values only afterwards. So not too many of them must be on their way.
-    const copiedBytes = copies > 0 ? Math.min(copies * max.requestBytes, PLAN_LIMITS.copiedBytes) : 0
+    // A user's share has reserved them already, and that user must not take all memory with one request.
+    const copiedBytesMax = command.owner ? max.requestMemory * OWNER_PART : PLAN_LIMITS.copiedBytes
+    const copiedBytes = copies > 0 ? Math.min(copies * max.requestBytes, copiedBytesMax) : 0
     return {
       encoded,
       cost: costOf(command),
       charge:
         txn && command.owner ? this.#chargeOf(txn, command.owner, command.session !== undefined) : undefined,
       weight: encoded.length + items * ITEM_BYTES + copiedBytes,
+      owner: command.owner,
       hasSession: command.session !== undefined,
       isTxn: txn !== undefined,
       competes: txn !== undefined && txn.compare.length > 0,
@@ -173,14 +193,10 @@ export class RequestLimiter {
     caller: RpcCaller | undefined,
     respond: (outcome: Outcome) => Promise<T>,
   ) {
-    const { encoded, cost, charge, weight, hasSession, competes, isTxn } = submission
+    const { encoded, cost, charge, weight, owner, hasSession, competes, isTxn } = submission
     const { space, region } = this.#options
-    return this.run(weight, async () => {
-      const release =
-        charge &&
-        (await space.shares.reserve(charge.owner, charge.bytes, charge.copies, scan =>
-          this.#waitWithoutMemory(scan, weight),
-        ))
+    const serve = async () => {
+      const release = charge && (await space.shares.reserve(charge.owner, charge.bytes, charge.copies))
       try {
         // The client may have sent its next write meanwhile.
         if (caller?.hasGone) throw new KvError('TIMED_OUT')
@@ -195,17 +211,8 @@ export class RequestLimiter {
       } finally {
         release?.()
       }
-    })
-  }
-
-  /** A scan of a large store takes long, and the writes of other users need the memory meanwhile. */
-  async #waitWithoutMemory(scan: Promise<void>, weight: number): Promise<void> {
-    this.#memory.release(weight)
-    try {
-      await scan
-    } finally {
-      await this.#memory.acquire(weight)
     }
+    return this.run(weight, serve, owner)
   }
 
   /** Refuses a write that exceeds its user's share. A session that repeats one gets its first answer. */
