@@ -224,8 +224,10 @@ export class TopicReader {
       const asking = leader < 0 ? Promise.reject(silence()) : ask(some)
       const answers = await withinTime(clock, timeoutMs, asking, silence, 'console').catch(error => {
         if (!(error instanceof KafkaError || error instanceof ConnectionError)) throw error
-        return some.map(silence)
+        return Array<KafkaError>(some.length).fill(silence())
       })
+      // Hundreds of readers may time out in the same turn.
+      await this.#call.host.turnBudget.pause()
       for (const [index, { partition }] of some.entries()) outcomes.set(partition, answers[index]!)
     }
     await Promise.all([...byLeader].map(askOne))
