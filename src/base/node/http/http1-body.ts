@@ -5,9 +5,10 @@
  * one may take any time, unless its client stalls while the handler waits.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import type { Clock } from '../../clock.ts'
+import { type Clock, nextTurn } from '../../clock.ts'
 import { HttpError } from '../../http/http.ts'
 import { type BodySource, refusalOf } from '../../http/http-exchange.ts'
+import type { Semaphore } from '../../semaphore.ts'
 import { STALL_CHECK_MS, StallWatch } from '../../stall-watch.ts'
 
 /** The limits that the bodies of one server share. */
@@ -17,6 +18,10 @@ export interface Http1Bodies {
   readonly requestMs: number
   /** Memory that is left for whole bodies. */
   freeBytes: number
+  /**
+   * One permit for each part that may be dropped in a turn. Neither memory nor a handler slows these down.
+   */
+  readonly drops: Semaphore
 }
 
 export class Http1Body implements BodySource {
@@ -114,10 +119,13 @@ export class Http1Body implements BodySource {
 
   async #readInTime(take: (part: Buffer) => void, isDropping = false): Promise<void> {
     if (this.contentLength === 0) return
-    const { clock, requestMs } = this.#bodies
+    const { clock, requestMs, drops } = this.#bodies
     const timer = clock.after(requestMs, () => this.#giveUp(), 'http-body')
     try {
-      for (let part = await this.#next(isDropping); part; part = await this.#next(isDropping)) take(part)
+      for (let part = await this.#next(isDropping); part; part = await this.#next(isDropping)) {
+        take(part)
+        if (isDropping) await drops.run(() => nextTurn(clock))
+      }
     } finally {
       timer.cancel()
     }

@@ -36,6 +36,7 @@ import {
   connectionIdOf,
   STREAMING_BYTES,
 } from '../../rpc.ts'
+import { Semaphore } from '../../semaphore.ts'
 import { STALL_CHECK_MS, StallWatch } from '../../stall-watch.ts'
 import { TurnQueue } from '../../turn-queue.ts'
 import { NodeClock } from '../node-clock.ts'
@@ -68,6 +69,8 @@ export interface LastRequest {
 }
 
 const HEADER_BYTES_MAX = 16 << 10
+/** Number of parts of refused bodies that are read in one turn of the event loop. Each has up to 128 KiB. */
+const DROPS_PER_TURN = 16
 /** The number by which the requests under way may exceed the connections. */
 const ABANDONED_MAX = 100
 /** Size of the slices in which pieces are written. A client that takes one has made progress. */
@@ -103,7 +106,7 @@ export class Http1Server {
     this.#handler = handler
     this.#limits = { ...LIMITS, ...limits }
     const { clock, requestMs, bodiesBytesMax, partsBytes } = this.#limits
-    this.#bodies = { clock, requestMs, freeBytes: bodiesBytesMax }
+    this.#bodies = { clock, requestMs, drops: new Semaphore(DROPS_PER_TURN), freeBytes: bodiesBytesMax }
     this.#parts = new MemoryPool(clock, 0.75 * partsBytes)
     this.#unread = new UnreadResponses(this.#limits.unreadBytesMax)
     this.#budget = new TurnQueue(clock)
