@@ -110,10 +110,13 @@ export const PROTOCOLS_MAX = 100
 
 /**
  * Keeps only the first protocol of each name. Otherwise, the member would be counted several times among the
- * supporters of the protocol.
+ * supporters of the protocol. Stops as soon as there are more than `PROTOCOLS_MAX`.
  */
 export function firstOfEachName(protocols: readonly MemberProtocol[]): readonly MemberProtocol[] {
-  const names = new Set(protocols.map(({ name }) => name))
-  if (names.size === protocols.length) return protocols
-  return protocols.filter(({ name }) => names.delete(name))
+  const byName = new Map<string, MemberProtocol>()
+  for (const protocol of protocols) {
+    if (!byName.has(protocol.name)) byName.set(protocol.name, protocol)
+    if (byName.size > PROTOCOLS_MAX) break
+  }
+  return [...byName.values()]
 }
