@@ -552,6 +552,7 @@ export class ClientConnection implements Session, WatchedConnection {
 
   #resumeIfRoom(): void {
     if (this.isDisconnected) this.#clock.soon(() => this.disconnected())
+    // An overdraft may have been granted while the connection was reading, or be granted by `mayResume`.
     this.#watch.hurry()
     if (!this.#isPaused || this.isClosed || this.#isEnding || this.#mute.isOn) return
     if (!this.#requests.mayResume()) {
@@ -645,7 +646,7 @@ export class ClientConnection implements Session, WatchedConnection {
 
   /**
    * Must be called when the socket has closed. A producer with acks=0 may leave as soon as it has sent, so
-   * Produce requests that have arrived still start, as in Kafka.
+   * Produce requests that have arrived still start.
    */
   disconnected(): void {
     this.isDisconnected = true
