@@ -1,6 +1,6 @@
 import { mkdir, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { beforeEach, describe, expect, test } from 'vitest'
+import { beforeEach, describe, expect, test, vi } from 'vitest'
 import {
   createTopic,
   fetchAll,
@@ -11,6 +11,8 @@ import {
   valuesOf,
 } from '../../test/support/live-broker.ts'
 import { RawClient } from '../../test/support/raw-client.ts'
+import { Partition } from '../cluster/partitions/partition.ts'
+import { GroupCoordinator } from '../coordinator/group-coordinator.ts'
 import { createBroker } from '../index.ts'
 import { ErrorCode } from '../protocol/errors.ts'
 import { DescribeCluster } from '../protocol/messages/describe-cluster.ts'
@@ -243,18 +245,19 @@ describe('closing does not wait for long polls:', () => {
   test('a waiting fetch is answered with the records that exist', async () => {
     const { broker, client, connect } = await startLiveBroker()
     await createTopic(client, 't')
+    using watch = vi.spyOn(Partition.prototype, 'watch')
     const waiting = fetchOnce(await connect(), 't', 0, { maxWaitMs: 20_000 })
-    // By the time the broker answers this Metadata request, it has also received the fetch request.
-    await client.request(Metadata, 5, { topics: [] })
+    await expect.poll(() => watch).toHaveBeenCalled()
     expect(await closeMs(broker)).toBeLessThan(1_000)
     expect(await waiting).toMatchObject({ errorCode: 0, highWatermark: 0 })
   })
 
   test('a joining group member gets NOT_COORDINATOR', async () => {
     const config = { 'group.initial.rebalance.delay.ms': 20_000 }
-    const { broker, client, connect } = await startLiveBroker({ config })
+    const { broker, connect } = await startLiveBroker({ config })
     const member = await connect()
     await member.request(FindCoordinator, 3, { key: 'g' })
+    using joined = vi.spyOn(GroupCoordinator.prototype, 'join')
     const joining = member.request(JoinGroup, 3, {
       groupId: 'g',
       sessionTimeoutMs: 10_000,
@@ -263,7 +266,7 @@ describe('closing does not wait for long polls:', () => {
       protocolType: 'consumer',
       protocols: [{ name: 'range', metadata: Buffer.alloc(0) }],
     })
-    await client.request(Metadata, 5, { topics: [] })
+    await expect.poll(() => joined).toHaveBeenCalled()
     expect(await closeMs(broker)).toBeLessThan(1_000)
     expect((await joining).errorCode).toBe(ErrorCode.NOT_COORDINATOR)
   })
