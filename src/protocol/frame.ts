@@ -134,6 +134,11 @@ export class FrameAssembler {
     return this.#size
   }
 
+  /** The first block of the unfinished frame, as far as it has arrived. Valid until the next `push`. */
+  get beginning(): Buffer {
+    return (this.#frame ?? this.#blocks[0] ?? this.#filling ?? Buffer.alloc(0)).subarray(0, this.#received)
+  }
+
   /** Number of bytes that the buffers of the unfinished frame occupy, including unused space. */
   get heldBytes(): number {
     let sum = (this.#frame?.length ?? 0) + (this.#filling?.length ?? 0)

@@ -115,9 +115,9 @@ function open(limits: Partial<ConnectionLimits> = {}, handlers = desk.handlers()
 const apiVersions = (correlationId: number) =>
   Buffer.concat(encodeRequest(ApiVersions, 0, { correlationId, clientId: 'c' }, {}))
 
-function produce(correlationId: number, bytes = 0, fill = 0) {
+function produce(correlationId: number, bytes = 0, fill = 0, acks = -1) {
   const records = Buffer.alloc(bytes, fill)
-  const body = { acks: -1, timeoutMs: 0, topicData: [{ name: 't', partitionData: [{ index: 0, records }] }] }
+  const body = { acks, timeoutMs: 0, topicData: [{ name: 't', partitionData: [{ index: 0, records }] }] }
   return Buffer.concat(encodeRequest(Produce, 9, { correlationId, clientId: 'c' }, body))
 }
 
@@ -531,15 +531,17 @@ function send({ peer, client }: ReturnType<typeof open>, bytes: Buffer): Buffer 
 describe.each([50, 500])('behind %i clients that stall in requests of 20 MB', count => {
   const limits = { frameBytesMax: 100 << 20 }
   let stalled: FakeConnection[]
-  beforeEach(() => {
-    const beginning = Buffer.alloc(100_000)
-    beginning.writeInt32BE(20e6)
-    stalled = range(1, count).map(() => {
+  const beginning = Buffer.alloc(100_000)
+  beginning.writeInt32BE(20e6)
+  const stall = () =>
+    range(1, count).map(() => {
       const sender = open(limits)
       sender.client.admit({ user: 'mallory' })
       send(sender, beginning)
       return sender.peer
     })
+  beforeEach(() => {
+    stalled = stall()
   })
 
   test.each([
@@ -556,6 +558,19 @@ describe.each([50, 500])('behind %i clients that stall in requests of 20 MB', co
     }
     expect(seconds).toBe(expectedSeconds)
     await sender.peer.answers(1)
+  })
+
+  test('records without acks are not evicted with the stalls of the same user around them', async () => {
+    const sender = open(limits)
+    sender.client.admit({ user: 'mallory' })
+    let left = send(sender, produce(1, 20e6, 0, 0))
+    stall()
+    for (let second = 0; second < 20; second++) {
+      await clock.advance(1_000)
+      left = send(sender, left)
+    }
+    expect(sender.peer.isDestroyed).toBe(false)
+    await expect.poll(() => desk.begun).toEqual([1])
   })
 
   test('the memory has room again after 15 seconds', async () => {

@@ -36,6 +36,7 @@ import type { Logger } from '../../base/logger.ts'
 import type { Address, Connection } from '../../base/network.ts'
 import type { ReceivedBytes } from '../../base/received-bytes.ts'
 import { clipped } from '../../protocol/errors.ts'
+import { expectsResponse } from '../../protocol/expects-response.ts'
 import { FrameAssembler } from '../../protocol/frame.ts'
 import { ownerOf } from '../../security/authorizer.ts'
 import type { UserIdentity } from '../../security/credentials.ts'
@@ -246,6 +247,7 @@ export class ClientConnection implements Session, WatchedConnection {
       mute: this.#mute,
       clock: this.#clock,
       owner: () => ownerOf(this.user) ?? `/${networkOf(this.#connection.remote.host)}`,
+      isEvictable: () => !this.producesWithoutAcks && expectsResponse(this.#assembler.beginning),
       evict: () => this.#evict(),
       resume: () => this.#resumeIfRoom(),
       isBlocked: () => this.#isBlocked,

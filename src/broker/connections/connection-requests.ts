@@ -23,6 +23,7 @@ export interface ConnectionRequestsOptions {
   clock: Clock
   /** Returns the owner of the connection's claims to an overdraft. */
   owner: () => string
+  isEvictable: () => boolean
   /** Closes the connection, because its request has waited behind others of its owner that stall. */
   evict: () => void
   /** Called when the shared request memory might have room again. */
@@ -250,12 +251,19 @@ export class ConnectionRequests {
   }
 
   #mayFinish(): boolean {
-    const { mute, clock, owner, resume: onGranted, evict } = this.#options
+    const { mute, clock, owner, resume, isEvictable, evict } = this.#options
     // An earlier request could get the connection throttled, and the overdraft would lie idle meanwhile.
     if (this.#unfinishedBytes === 0 || this.#count > 0 || mute.isOn) return false
     if (!this.#claim) {
-      const bytes = this.#declaredBytes
-      this.#claim = { owner: owner(), bytes, sinceMs: clock.mono(), state: 'waiting', onGranted, evict }
+      this.#claim = {
+        owner: owner(),
+        bytes: this.#declaredBytes,
+        sinceMs: clock.mono(),
+        state: 'waiting',
+        onGranted: resume,
+        isEvictable: isEvictable(),
+        evict,
+      }
       this.#overdraft.add(this.#claim)
     }
     return this.hasOverdraft

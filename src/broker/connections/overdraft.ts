@@ -8,11 +8,14 @@
  * Invariants:
  * - An owner gets a grant only while it holds less than is free. So it cannot hold up other owners.
  * - Owners take turns, and an owner's requests keep their order until one of them stalls.
- * - Stalls delay their owner's other requests for a time that does not depend on their number.
+ * - Requests that wait behind their owner's stalls are evicted together, so that the delay does not depend on
+ *   the number of stalls. That is a guess, and so it never hits a request that would be lost unnoticed.
  */
 
 /** Time after which requests that wait behind their owner's stalled ones are presumed to have stalled too. */
 const BEHIND_STALLS_MS = 8_000
+/** Hundreds of requests may stall at once, and each search for overdue ones passes the whole line. */
+const EVICTION_INTERVAL_MS = 1_000
 
 /** A request that needs the overdraft, until it is served. */
 export interface Claim {
@@ -24,6 +27,8 @@ export interface Claim {
   state: 'waiting' | 'arriving' | 'complete'
   /** Called when a claim is granted after it has waited. */
   readonly onGranted: () => void
+  /** Whether the client would notice an eviction, and could send its requests again. */
+  readonly isEvictable: boolean
   /** Closes the connection. */
   readonly evict: () => void
 }
@@ -36,7 +41,7 @@ interface Usage {
 
 interface Account extends Usage {
   readonly waiting: Claim[]
-  firstStallMs?: number
+  nextEvictionMs?: number
 }
 
 const NO_USAGE: Readonly<Usage> = { arrivingBytes: 0, heldBytes: 0 }
@@ -93,10 +98,11 @@ export class Overdraft {
     if (claim.state !== 'arriving' || waiting.length === 0) return
     // The newest request is the most likely to have a client that still sends.
     waiting.unshift(waiting.pop()!)
-    account.firstStallMs ??= nowMs
-    const overdueMs = nowMs - BEHIND_STALLS_MS
-    if (account.firstStallMs > overdueMs) return
-    for (const other of waiting.slice(1)) if (other.sinceMs <= overdueMs) other.evict()
+    account.nextEvictionMs ??= nowMs + BEHIND_STALLS_MS
+    if (nowMs < account.nextEvictionMs) return
+    account.nextEvictionMs = nowMs + EVICTION_INTERVAL_MS
+    for (const other of waiting.slice(1))
+      if (other.isEvictable && nowMs - other.sinceMs >= BEHIND_STALLS_MS) other.evict()
   }
 
   #hasRoomFor({ arrivingBytes, heldBytes }: Usage): boolean {
