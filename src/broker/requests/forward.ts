@@ -13,7 +13,7 @@ import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import type { AnyApi } from '../../protocol/schema.ts'
 import type { AnyBody, RequestContext } from '../context.ts'
 import { frameOf, readResponse } from './broker-request.ts'
-import { CONTROLLER_BUSY } from './forwarded-load.ts'
+import { BUSY_RETRY_MS_MAX, CONTROLLER_BUSY } from './forwarded-load.ts'
 import { refuseAll } from './refuse-all.ts'
 import { encodeSender, type Sender } from './sender.ts'
 import { wireErrorOf } from './wire-error.ts'
@@ -23,7 +23,6 @@ const TIMEOUT_MS = 30_000
 /** Time to wait until the cluster has a controller. */
 const ELECTION_MS = 3_000
 const RETRY_MS = 20
-const BUSY_RETRY_MS_MAX = 1_000
 
 /** Sends a request to the controller, and returns its response. If that fails, returns an error response. */
 export async function forward(

@@ -1,11 +1,12 @@
 import { expect, test, vi } from 'vitest'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { pause } from '../../base/clock.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { AlterClientQuotas } from '../../protocol/messages/alter-client-quotas.ts'
 import { CreateTopics } from '../../protocol/messages/create-topics.ts'
 import { type Asker, askController } from './forward.ts'
-import { CONTROLLER_BUSY, ForwardedLoad } from './forwarded-load.ts'
+import { BUSY_RETRY_MS_MAX, CONTROLLER_BUSY, ForwardedLoad } from './forwarded-load.ts'
 import { INTERNAL_PRINCIPAL } from './sender.ts'
 
 /** About 100 kB. */
@@ -56,16 +57,41 @@ function begin(load: ForwardedLoad, flow: string, frameBytes: number, count = 1)
 }
 
 test('one flow cannot keep the large request of another out', () => {
-  const load = new ForwardedLoad()
+  const load = new ForwardedLoad(new ManualClock())
   expect(['flood', 'second', 'third'].map(flow => begin(load, flow, 1 << 20, 10))).toEqual([1, 1, 0])
 })
 
+test.each([2, 20])('a large request gets its turn among %i floods and a flow that has left', async floods => {
+  const clock = new ManualClock()
+  const load = new ForwardedLoad(clock)
+  const begun = new Set<string>()
+  let running = 0
+  const send = (flow: string) =>
+    load
+      .run(flow, 1 << 20, false, async () => {
+        begun.add(flow)
+        running++
+        await pause(clock, 100, 'serve')
+        running--
+      })
+      .catch(() => {})
+  for (let ms = 0; ms <= 5_000; ms += 50) {
+    for (let flood = 0; flood < floods; flood++) void send(`flood ${flood}`)
+    if (ms === 0) void send('gone')
+    if (ms % BUSY_RETRY_MS_MAX === 0) void send('admin')
+    expect(running).toBeLessThanOrEqual(2)
+    await clock.advance(50)
+  }
+  expect(begun).toContain('admin')
+})
+
 test('each flow keeps a share of a busy controller, which shrinks to one small request', () => {
-  const load = new ForwardedLoad()
+  const load = new ForwardedLoad(new ManualClock())
   for (const flow of ['a', 'b', 'c']) begin(load, flow, 10_000, 100)
   expect(begin(load, 'topics', 20_000)).toBe(1)
   expect(begin(load, 'producer ids', 50, 300)).toBe(300)
   for (let flow = 0; flow < 100; flow++) begin(load, String(flow), 4_000)
+  expect(begin(load, 'extra', 20_000, 10)).toBe(1)
   expect(begin(load, 'late', 20_000)).toBe(0)
   expect(begin(load, 'late', 4_000, 10)).toBe(1)
 })

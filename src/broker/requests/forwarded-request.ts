@@ -26,7 +26,7 @@ export function serveOtherBrokers(
   { cluster, clock, resources }: BrokerContext,
   dispatcher: RequestDispatcher,
 ): void {
-  const load = new ForwardedLoad()
+  const load = new ForwardedLoad(clock)
   cluster.peers.handle(PeerMethod.FORWARD, ({ body, client }) => {
     if (!cluster.isController) throw new KafkaError('NOT_CONTROLLER')
     const run = () => serve(dispatcher, body, client)
