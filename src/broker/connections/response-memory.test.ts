@@ -1,13 +1,14 @@
 import { expect, test } from 'vitest'
 import { type Reservation, ResponseMemory, SHARE_BYTES } from './response-memory.ts'
 
+const fetcher = { user: '', clientHost: '', isClosed: false, onClose: () => () => {} }
 const MIB = 1 << 20
 const inFile = () => false
 const inMemory = () => true
 
 /** Reserves memory, and throws if the reservation has to wait. */
 function reserveNow(memory: ResponseMemory, bytes: number, where = inFile): Reservation {
-  const given = memory.reserve(bytes, where)
+  const given = memory.reserve(bytes, where, fetcher)
   if (given instanceof Promise) throw new Error('it has to wait')
   return given
 }
@@ -35,7 +36,7 @@ test('when memory is full, a few reads run at a time and in order, but cached re
   const under = Array.from({ length: 8 }, () => reserveNow(memory, MIB))
   const order: string[] = []
   const waiting = ['a', 'b'].map(async name => {
-    const reservation = await memory.reserve(MIB, inFile)
+    const reservation = await memory.reserve(MIB, inFile, fetcher)
     order.push(name)
     return reservation
   })
@@ -51,7 +52,7 @@ test('when memory is full, a few reads run at a time and in order, but cached re
   for (const [index, one] of under.entries()) if (index !== 3) one.settle(0)
   expect(memory.bytes).toBe(MIB + SHARE_BYTES)
   for (let i = 0; i < 8; i++) reserveNow(memory, MIB)
-  expect(memory.reserve(MIB, inFile)).toBeInstanceOf(Promise)
+  expect(memory.reserve(MIB, inFile, fetcher)).toBeInstanceOf(Promise)
 })
 
 test.each([60, 600])(
@@ -60,7 +61,7 @@ test.each([60, 600])(
     const memory = new ResponseMemory(32 * MIB)
     let served = 0
     const fetch = async () => {
-      const reservation = await memory.reserve(1, inFile)
+      const reservation = await memory.reserve(1, inFile, fetcher)
       reservation.settle(20 * MIB)
       served++
     }
@@ -84,8 +85,8 @@ test('clients take turns at reading, and a fetch stops waiting when its connecti
   }
   const order: string[] = []
   const reads = ['ann', 'ann', 'ann', 'bob', 'gone'].map(async user => {
-    const connection = { isClosed: user === 'gone', onClose }
-    const reservation = await memory.reserve(1, inFile, { user, clientHost: '' }, connection)
+    const connection = { ...fetcher, user, isClosed: user === 'gone', onClose }
+    const reservation = await memory.reserve(1, inFile, connection)
     order.push(user)
     reservation.settle(0)
   })

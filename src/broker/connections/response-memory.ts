@@ -26,6 +26,9 @@ import { flowOf } from '../requests/request-scheduler.ts'
 export const SHARE_BYTES = 256 << 10
 /** The further levels are multiples of at least this size, because a few responses must fit below them. */
 const LEVEL_BYTES_MIN = 16 << 20
+const OVERDRAWN_LEVEL = 4
+const BLOCKED_LEVEL = 6
+const CRITICAL_LEVEL = 8
 
 /** Memory that is reserved for a response while its records are being read. */
 export interface Reservation {
@@ -37,7 +40,13 @@ export interface Reservation {
   settle(usedBytes: number): void
 }
 
-const NO_CLIENT = { user: '', clientHost: '' }
+/** The connection for which records are read. */
+export interface Fetcher {
+  readonly user: string
+  readonly clientHost: string
+  readonly isClosed: boolean
+  onClose(run: () => void): () => void
+}
 
 /** Counts the response memory of the whole broker. */
 export class ResponseMemory {
@@ -69,15 +78,15 @@ export class ResponseMemory {
   }
 
   get isOverdrawn(): boolean {
-    return this.#bytes > 4 * this.#levelBytes
+    return this.#bytes > OVERDRAWN_LEVEL * this.#levelBytes
   }
 
   get #isBlocked(): boolean {
-    return this.#isDraining || this.#bytes > 6 * this.#levelBytes
+    return this.#isDraining || this.#bytes > BLOCKED_LEVEL * this.#levelBytes
   }
 
   get isCritical(): boolean {
-    return this.#bytes > 8 * this.#levelBytes
+    return this.#bytes > CRITICAL_LEVEL * this.#levelBytes
   }
 
   /**
@@ -98,26 +107,25 @@ export class ResponseMemory {
   reserve(
     wantedBytes: number,
     isInMemory: () => boolean,
-    client = NO_CLIENT,
-    connection?: { readonly isClosed: boolean; onClose(run: () => void): () => void },
+    connection: Fetcher,
   ): Reservation | Promise<Reservation> {
     if (this.#mayRead) return this.#take(wantedBytes, 1)
     if (!this.#isBlocked && isInMemory()) return this.#take(wantedBytes, 0)
     return new Promise(resolve => {
-      const flow = flowOf('', client)
+      const flow = flowOf('', connection)
       const admit = () => {
-        stopWatching?.()
+        stopWatching()
         resolve(this.#take(wantedBytes, 1))
       }
       this.#waiting.push(flow, admit)
-      const stopWatching = connection?.onClose(() => {
+      const stopWatching = connection.onClose(() => {
         if (connection.isClosed && this.#waiting.delete(flow, admit)) resolve(this.#take(0, 0))
       })
     })
   }
 
   get #mayRead(): boolean {
-    return this.#bytes < (8 - this.#reads) * this.#levelBytes && !this.#isBlocked
+    return this.#bytes < (CRITICAL_LEVEL - this.#reads) * this.#levelBytes && !this.#isBlocked
   }
 
   #take(wantedBytes: number, reads: 0 | 1): Reservation {

@@ -6,6 +6,7 @@ import { RequestScheduler } from '../requests/request-scheduler.ts'
 import { ResponseMemory } from './response-memory.ts'
 import { SlowReaderEvictor } from './slow-readers.ts'
 
+const fetcher = { user: '', clientHost: '', isClosed: false, onClose: () => () => {} }
 const MIB = 1 << 20
 
 /** The memory is overdrawn above 64 MiB, blocks fetches above 96, and is critical above 128. */
@@ -37,7 +38,7 @@ test('large requests and fetches wait until a client that reads nothing is close
   const { clock, memory, readers, closed } = withUnread(60, 50)
   const { serving } = new RequestResources(new RequestScheduler(clock), memory)
   serving.wait('flow', MIB, () => {})
-  const reservation = memory.reserve(MIB, () => true)
+  const reservation = memory.reserve(MIB, () => true, fetcher)
   expect([serving.waitingCount, isPromise(reservation)]).toEqual([1, true])
   readers[0]!.read(1)
   await clock.advance(2_000)
@@ -72,7 +73,7 @@ test('clients that read one response after another stay, and then make room for 
     }
     await clock.advance(2_000)
   }
-  const reservation = memory.reserve(MIB, () => true)
+  const reservation = memory.reserve(MIB, () => true, fetcher)
   expect([closed(), isPromise(reservation)]).toEqual([[false, false], true])
   readers[0]!.read(30 * MIB)
   await reservation

@@ -80,7 +80,6 @@ export async function readPartitions(
     wantedBytes,
     () => partitions.every(wanted => needsNoFile(wanted, context)),
     session,
-    session,
   )
   const room = isPromise(reserving) ? await reserving : reserving
   const budget = new Budget(room.bytes)

@@ -81,7 +81,7 @@ export class Acquisition {
           clock.mono() - this.#arrivedAt,
           waitMsMax,
         )
-        if (this.results.size > this.#lastingErrors || this.#isFull || this.#session.isOver) break
+        if (this.results.size > this.#lastingErrors || this.#isFull || this.#isOver) break
         // The offsets that were read had no records, or a queue has got some meanwhile.
         const hasMore = maxRecords > 0 && partitions.values().some(({ queue }) => queue?.hasRecords)
         if (remainingMs <= (hasMore ? -SKIP_MS : 0)) break
@@ -110,7 +110,7 @@ export class Acquisition {
     }
     if (opening.length > 0) await Promise.all(opening)
     for (const one of partitions) {
-      if (this.#isFull || this.#recordsLeft <= 0 || this.#session.isOver) return
+      if (this.#isFull || this.#recordsLeft <= 0 || this.#isOver) return
       if (!one.queue?.hasRecords || this.#hasResult(one)) continue
       const taking = this.#guard(one, () => this.#take(one, one.queue!))
       if (taking) await taking
@@ -207,18 +207,14 @@ export class Acquisition {
     let slice: PartitionSlice | undefined
     let keptBytes = 0
     try {
+      if (this.#isOver) return
       const offset = this.#nextOffsetOf(queue)
       if (offset === undefined) return
       const reading = readIsolated(partition, offset, room.bytes, settings.isolationLevel, !this.#hasRecords)
       slice = isPromise(reading) ? await reading : reading
       if (slice.pending) queue.awaitBucket(offset, slice.pending.retry)
       if (slice.pending?.error) throw slice.pending.error
-      if (
-        queue.hasRecords &&
-        !slice.pending &&
-        !this.#session.isOver &&
-        this.#lock(one, queue, offset, slice)
-      )
+      if (queue.hasRecords && !slice.pending && !this.#isOver && this.#lock(one, queue, offset, slice))
         keptBytes = slice.bytes
     } catch (error) {
       // Retention has deleted the records meanwhile. The next read begins after them.
@@ -227,6 +223,11 @@ export class Acquisition {
       room.settle(keptBytes)
       if (keptBytes === 0) for (const ref of slice?.refs ?? []) ref.release()
     }
+  }
+
+  /** A session may move to another connection, and so outlive the one that has sent this request. */
+  get #isOver(): boolean {
+    return this.#session.isOver || this.#context.session.isClosed
   }
 
   /** Returns whether the response refers to the slice. */
