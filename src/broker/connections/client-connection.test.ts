@@ -225,13 +225,13 @@ describe('requests', () => {
     expect(sender.peer.nextReadBytes).toBe(READ_BYTES_MAX)
   })
 
-  test("that wait get no response after the certificate's user is revoked", async () => {
+  test('that wait get no response after their user is revoked', async () => {
     const { peer, client } = open(
       {},
       desk.handlers().map(one => ({ ...one, waits: true })),
     )
     let isRevoked = false
-    client.admitCertificate({ user: 'ann', isRevoked: () => isRevoked })
+    client.admit({ user: 'ann', isRevoked: () => isRevoked })
     desk.isOpen = false
     client.receive(apiVersions(1))
     isRevoked = true

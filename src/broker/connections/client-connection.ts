@@ -39,7 +39,6 @@ import { clipped } from '../../protocol/errors.ts'
 import { expectsResponse } from '../../protocol/expects-response.ts'
 import { FrameAssembler } from '../../protocol/frame.ts'
 import { ownerOf } from '../../security/authorizer.ts'
-import type { UserIdentity } from '../../security/credentials.ts'
 import type { Login } from '../../security/sasl/mechanism.ts'
 import { ANONYMOUS, type ClientSoftware, type Held, type LoginDialog, type Session } from '../context.ts'
 import type { LoginGate } from '../logins/login-gate.ts'
@@ -66,7 +65,7 @@ import type { ResponseMemory } from './response-memory.ts'
 const SIZE_BYTES = 4
 /** The assembler copies what it is given, and may stop again after one request. */
 const BACKLOG_STEP_BYTES = 16 << 10
-const REVOKED = 'the user of the certificate was revoked'
+const REVOKED = 'the user was deleted or revoked'
 const NO_FRAME = Buffer.alloc(0)
 const UNKNOWN_SOFTWARE: ClientSoftware = { name: 'unknown', version: 'unknown' }
 
@@ -173,7 +172,7 @@ export class ClientConnection implements Session, WatchedConnection {
   roundTripMs: number | undefined
   #firstRequestAt: number | undefined
   #isAdmitted: boolean
-  #certificateLogin: Login | undefined
+  #isRevoked: Login['isRevoked']
 
   constructor(options: ConnectionOptions) {
     const { connection, limits, limitHits } = options
@@ -215,20 +214,16 @@ export class ClientConnection implements Session, WatchedConnection {
     options.gate.guard(this)
   }
 
-  /** Admits the user of a certificate. There is no gate, so the connection itself ends with that user. */
-  admitCertificate(login: Login): void {
-    this.#certificateLogin = login
-    this.admit(login)
-  }
-
   /** Notes who has logged in. From now on, requests may be large, and many may wait. */
-  admit({ user, userId }: UserIdentity): void {
+  admit({ user, userId, isRevoked }: Login): void {
     this.user = user
     this.userId = userId
+    this.#isRevoked = isRevoked
+    if (this.#isAdmitted) return
     this.#isAdmitted = true
     this.#assembler.frameBytesMax = this.#options.limits.frameBytesMax
     this.#assembler.limit = 'socket.request.max.bytes'
-    if (!this.login || this.isClosed) return
+    if (this.isClosed) return
     const before = this.#requests
     this.#requests = this.#countRequestsIn(this.#options.memory)
     for (const { bytes } of this.#slots) {
@@ -453,7 +448,8 @@ export class ClientConnection implements Session, WatchedConnection {
 
   #start(slot: Slot): void {
     try {
-      if (this.#certificateLogin?.isRevoked?.()) throw new Error(REVOKED)
+      // A gate checks this itself, because it lets the client log in again.
+      if (!this.login && this.#isRevoked?.()) throw new Error(REVOKED)
       const answer = this.#options.dispatcher.dispatch(slot.frame, this, slot.ref, slot)
       if (!slot.handler?.keepsFrame) releaseFrame(slot)
       if (isPromise(answer)) {
@@ -497,7 +493,7 @@ export class ClientConnection implements Session, WatchedConnection {
   }
 
   #finish(slot: Slot, answer: EncodedResponse): void {
-    if (slot.handler?.waits && this.#certificateLogin?.isRevoked?.()) this.#refuse(new Error(REVOKED))
+    if (slot.handler?.waits && this.#isRevoked?.()) this.#refuse(new Error(REVOKED))
     if (this.isClosed) {
       this.#settle(slot)
       return

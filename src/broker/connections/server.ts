@@ -250,7 +250,7 @@ export class Server {
    */
   acceptService(
     connection: Connection,
-    identity: UserIdentity,
+    { user, userId }: UserIdentity,
     waitMsOf: ConnectionOptions['waitMsOf'],
   ): ServiceEvents {
     if (!this.isListening) {
@@ -265,7 +265,7 @@ export class Server {
       waitMsOf,
       onSettled() {},
     })
-    client.admit(identity)
+    client.admit({ user, userId })
     // A tunnel has no socket whose guard would do this.
     const events = guardEvents(
       () => eventsOf(client),
@@ -325,7 +325,7 @@ export class Server {
     if (certificateSubject === undefined || protocol !== 'SSL') return
     const tls = this.#options.certificates!.get(name)!
     const user = tls.findUser(certificateSubject)
-    if (user !== undefined) client.admitCertificate(this.#options.logins.certificateLoginOf(user))
+    if (user !== undefined) client.admit(this.#options.logins.certificateLoginOf(user))
     else {
       tls.failed(
         client.clientHost,

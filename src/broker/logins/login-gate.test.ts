@@ -3,14 +3,13 @@ import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ApiVersions } from '../../protocol/messages/api-versions.ts'
-import { Fetch } from '../../protocol/messages/fetch.ts'
 import { Metadata } from '../../protocol/messages/metadata.ts'
 import { SaslAuthenticate } from '../../protocol/messages/sasl-authenticate.ts'
 import { SaslHandshake } from '../../protocol/messages/sasl-handshake.ts'
 import { LoginThrottle } from '../../security/login-throttle.ts'
+import type { Login } from '../../security/sasl/mechanism.ts'
 import { Plain } from '../../security/sasl/plain.ts'
 import type { Held, Session } from '../context.ts'
-import type { Handler } from '../requests/handler.ts'
 import { LoginGate } from './login-gate.ts'
 
 const DELAY_MS = 100
@@ -24,18 +23,14 @@ let events: string[]
 let sessionMs: number
 let throttle: LoginThrottle
 let deleted: Set<string>
-/** Ends the wait of a Fetch request. */
-let fetched: PromiseWithResolvers<Buffer[]>
+let admitted: Login
 beforeEach(() => {
-  fetched = Promise.withResolvers()
   clock = new ManualClock()
   throttle = new LoginThrottle(() => clock.mono(), new SeededRandom(1))
   events = []
   sessionMs = 0
   deleted = new Set()
 })
-
-const isFetch = (frame: Buffer) => frame.readUInt16BE() === Fetch.key
 
 function open() {
   const note = (event: string) => () => void events.push(event)
@@ -45,9 +40,9 @@ function open() {
   }
   const gate = new LoginGate({
     dispatcher: {
-      handlerOf: frame => (isFetch(frame) ? ({ api: Fetch } as Handler) : undefined),
+      handlerOf: () => undefined,
       note: () => {},
-      dispatch: frame => (isFetch(frame) ? fetched.promise : SERVED),
+      dispatch: () => SERVED,
       refuse: () => REFUSED,
     },
     mechanisms: new Map([
@@ -68,7 +63,10 @@ function open() {
   })
   gate.guard({
     clientHost: '/10.0.0.1',
-    admit: ({ user }) => void events.push(`admitted ${user}`),
+    admit(login) {
+      admitted = login
+      events.push(`admitted ${login.user}`)
+    },
     end: note('end'),
     destroy: note('destroy'),
   })
@@ -202,13 +200,11 @@ test('a deleted user loses its connections', async () => {
   expect(() => ask(Metadata)).toThrow('the session has ended')
 })
 
-test('a user who is deleted while a request waits gets no answer to it', async () => {
-  const { ask, logIn } = open()
-  await logIn()
-  const answer = ask(Fetch)
+test('the connection can tell that its user was deleted while a request waited', async () => {
+  await open().logIn()
+  expect(admitted.isRevoked?.()).toBe(false)
   deleted.add('alice')
-  fetched.resolve(SERVED)
-  await expect(answer).rejects.toThrow('the user was deleted')
+  expect(admitted.isRevoked?.()).toBe(true)
 })
 
 describe('while wrong passwords from its address are delayed', () => {

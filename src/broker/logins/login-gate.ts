@@ -11,13 +11,11 @@
  * Connections to other listeners have no gate.
  */
 import type { BufferRef } from '../../base/buffer-pool.ts'
-import { isPromise } from '../../base/built-ins.ts'
 import { type Clock, pause, type Timer } from '../../base/clock.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ApiVersions } from '../../protocol/messages/api-versions.ts'
 import { SaslAuthenticate } from '../../protocol/messages/sasl-authenticate.ts'
 import { SaslHandshake } from '../../protocol/messages/sasl-handshake.ts'
-import type { UserIdentity } from '../../security/credentials.ts'
 import type { LoginThrottle } from '../../security/login-throttle.ts'
 import {
   type Login,
@@ -29,14 +27,12 @@ import {
 import type { HandshakeResponse, Held, LoginDialog, LoginResponse, Session } from '../context.ts'
 import type { Dispatcher, EncodedResponse, RequestDispatcher } from '../requests/dispatch.ts'
 import type { Handler } from '../requests/handler.ts'
-import { rightOf } from '../requests/rights.ts'
 
 /** The connection that a gate guards. */
 export interface GuardedConnection {
   readonly clientHost: string
-  /** Notes who has logged in. */
-  admit(identity: UserIdentity): void
-  userId?: string | undefined
+  /** Notes who has logged in, or has logged in again. */
+  admit(login: Login): void
   /** Answers the requests that have started, and closes the connection. */
   end(): void
   destroy(): void
@@ -153,7 +149,7 @@ export class LoginGate implements LoginDialog, RequestDispatcher {
   ): EncodedResponse | Promise<EncodedResponse> {
     const { dispatcher } = this.#options
     if (this.#session && !this.#exchange) {
-      if (this.#isValid(this.#session)) return this.#serve(this.#session, frame, session, ref, holder)
+      if (this.#isValid(this.#session)) return dispatcher.dispatch(frame, session, ref, holder)
       if (frame.readUInt16BE(0) !== SaslHandshake.key) throw new LoginRequired('the session has ended')
     }
     if (this.#isRaw) return this.#takeRaw(frame)
@@ -166,22 +162,6 @@ export class LoginGate implements LoginDialog, RequestDispatcher {
     const errorMessage = 'Unexpected request during SASL authentication'
     const refusal = dispatcher.refuse(frame, { errorCode: ErrorCode.ILLEGAL_SASL_STATE, errorMessage })
     return this.#fail(new LoginError(errorMessage)).then(() => refusal)
-  }
-
-  /** Serves a request after the login. If the answer has to wait, the user may be deleted in the meantime. */
-  #serve(
-    { login }: ActiveSession,
-    frame: Buffer,
-    ...others: [session: Session, ref: BufferRef | null, holder: Held]
-  ): EncodedResponse | Promise<EncodedResponse> {
-    const { dispatcher } = this.#options
-    const handler = this.handlerOf(frame)
-    const answer = dispatcher.dispatch(frame, ...others)
-    if (!isPromise(answer) || !handler || !rightOf(handler.api.name).waits) return answer
-    return answer.then(parts => {
-      if (login.isRevoked?.()) throw new LoginRequired('the user was deleted while a request waited')
-      return parts
-    })
   }
 
   async handshake(name: string, version: number): Promise<HandshakeResponse> {
@@ -273,8 +253,7 @@ export class LoginGate implements LoginDialog, RequestDispatcher {
     if (lifetimeMs <= 0) throw new LoginError('The login has expired')
     if (this.#endAttempt) throttle.succeeded(login.user, this.#host)
     this.#leaveThrottle()
-    if (!this.#session) connection.admit(login)
-    else connection.userId = login.userId
+    connection.admit(login)
     this.#endWait()
     this.#session = { login, mechanism, endsAt: clock.mono() + lifetimeMs }
     this.#exchange = undefined
