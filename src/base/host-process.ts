@@ -46,6 +46,8 @@ export interface HostProcess {
   readonly openFilesMax: number | undefined
   /** The size of the JavaScript heap at which the process aborts. */
   readonly heapBytesMax: number
+  /** The memory of the container, if it is limited, or else of the machine. */
+  readonly memoryBytesMax: number
   /** Returns the IP addresses that the network interfaces of the machine have now. */
   ipAddresses(): string[]
   usage(): ProcessUsage

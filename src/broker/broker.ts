@@ -234,6 +234,8 @@ export async function startBroker(options: StartOptions): Promise<Broker> {
   const { config, clock, logger } = options
   const limitHits = new LimitHits(options.extensions?.limits)
   const descriptors = descriptorsOf(options, () => start.directories)
+  const tlsMemoryBytes = () =>
+    certificates.hasTlsClients && !config.isGiven('max.connections') ? options.host.memoryBytesMax : Infinity
   const start: Start = {
     ...options,
     certificates,
@@ -241,7 +243,14 @@ export async function startBroker(options: StartOptions): Promise<Broker> {
     reportFailure,
     limitHits,
     rebalances: new RebalanceTimes(),
-    limiter: new ConnectionLimiter({ settings: config, clock, logger, limitHits, descriptors }),
+    limiter: new ConnectionLimiter({
+      settings: config,
+      clock,
+      logger,
+      limitHits,
+      descriptors,
+      tlsMemoryBytes,
+    }),
     directories: undefined,
     serviceListeners: [],
     topicTable: topicTableOf(options.extensions?.topics),

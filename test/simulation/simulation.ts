@@ -203,6 +203,7 @@ function idleProcessOn(machineName: string): HostProcess {
     machineName,
     openFilesMax: undefined,
     heapBytesMax: 4 * 2 ** 30,
+    memoryBytesMax: 16 * 2 ** 30,
     ipAddresses: () => [machineName],
     usage: () => usage,
     loopTimes: () => ({ activeMs: 0, idleMs: 0 }),

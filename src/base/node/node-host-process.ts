@@ -6,7 +6,7 @@
  * call, as Prometheus' client for Node does. Otherwise the maximum would never decrease.
  */
 import { readdirSync, readFileSync } from 'node:fs'
-import { hostname, networkInterfaces } from 'node:os'
+import { hostname, networkInterfaces, totalmem } from 'node:os'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import type { HostProcess, ProcessUsage } from '../host-process.ts'
 import { processTimes } from './time/real-time.ts'
@@ -20,6 +20,7 @@ let loopDelay: IntervalHistogram | undefined
 
 export class NodeHostProcess implements HostProcess {
   #heapBytesMax: number | undefined
+  #memoryBytesMax: number | undefined
 
   get machineName(): string {
     return hostname()
@@ -33,6 +34,12 @@ export class NodeHostProcess implements HostProcess {
     // A start does not need this module.
     this.#heapBytesMax ??= process.getBuiltinModule('node:v8').getHeapStatistics().heap_size_limit
     return this.#heapBytesMax
+  }
+
+  get memoryBytesMax(): number {
+    // Zero means that the size is unknown. Other runtimes may lack the first function.
+    this.#memoryBytesMax ??= Math.min(process.constrainedMemory?.() || Infinity, totalmem() || Infinity)
+    return this.#memoryBytesMax
   }
 
   ipAddresses(): string[] {

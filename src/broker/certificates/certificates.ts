@@ -79,6 +79,11 @@ export class Certificates {
     return [...this.byListener.values(), ...this.byPort.values()]
   }
 
+  /** Whether clients can connect with TLS, to a listener or to a port. */
+  get hasTlsClients(): boolean {
+    return this.byPort.size > 0 || this.#config.listeners.some(({ name }) => this.byListener.has(name))
+  }
+
   /** How the brokers of the cluster encrypt the links between them, or null if they do not. */
   get ofBrokers(): PeerTls | null {
     const name = this.#config.quorum?.listener.name

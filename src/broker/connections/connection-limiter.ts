@@ -3,7 +3,7 @@
  *
  * Invariant: no service can use up what Kafka's clients need. The limits on connections apply to Kafka's
  * listeners together, and to the port of each service separately. File descriptors belong to the whole
- * process, so services get only a share of them; see `descriptors`.
+ * process, so services get only a share of them; see `descriptors`. So does the memory for TLS.
  *
  * The limits for each address and for new connections do not apply to loopback addresses. But
  * `max.connections.per.ip.overrides` can limit the number of connections from a loopback address.
@@ -15,7 +15,7 @@ import type { AdmitConnection, Connection, ConnectionEvents, Network } from '../
 import type { Limit, LimitHits } from '../requests/limit-hits.ts'
 import type { SettingsReader } from '../settings/broker-settings.ts'
 import { ConnectionRate } from './connection-rate.ts'
-import type { Descriptors } from './descriptors.ts'
+import { type Descriptors, serviceRoomOf } from './descriptors.ts'
 
 export interface ConnectionLimiterOptions {
   settings: SettingsReader
@@ -23,7 +23,16 @@ export interface ConnectionLimiterOptions {
   logger: Logger
   limitHits: LimitHits
   descriptors: Descriptors
+  /** Returns the memory of the process if it must bound the default of `max.connections`, or else Infinity. */
+  tlsMemoryBytes: () => number
 }
+
+/**
+ * Node reads and decrypts 64 KiB at a time, and keeps both buffers of a connection that is paused. No budget
+ * can refuse such a read, so only the number of connections bounds this memory.
+ */
+const TLS_CONNECTION_BYTES = 200 << 10
+const TLS_MEMORY_SHARE = 0.5
 
 type NewConnection = Pick<Connection, 'remote' | 'descriptor'>
 
@@ -63,6 +72,11 @@ export class ConnectionLimiter {
   /** Returns the number of open connections to the port of a service. */
   connectionsTo(port: string): number {
     return this.#byPort.get(port)?.total ?? 0
+  }
+
+  /** The number of connections that Kafka's listeners may have now. */
+  get connectionsMax(): number {
+    return this.#connectionsMaxOf(this.#kafka, 0)
   }
 
   /** Reads the limits from settings that may change while the broker runs. */
@@ -145,8 +159,23 @@ export class ConnectionLimiter {
   }
 
   #hasDescriptorFor(own: number): boolean {
-    const all = this.#byPort.values().reduce((sum, { total }) => sum + total, this.#outbound)
-    return this.#options.descriptors.mayBeTakenByService(own, all - own)
+    return this.#options.descriptors.mayBeTakenByService(own, this.#toServices + this.#outbound - own)
+  }
+
+  get #toServices(): number {
+    return this.#byPort.values().reduce((sum, { total }) => sum + total, 0)
+  }
+
+  #connectionsMaxOf(counts: ConnectionCounts, streams: number): number {
+    const wanted = this.#settings.value('max.connections')
+    // An operator who changes the setting overrules the estimate.
+    if (wanted !== this.#options.settings.value('max.connections')) return wanted + streams
+    const fitting = (TLS_MEMORY_SHARE * this.#options.tlsMemoryBytes()) / TLS_CONNECTION_BYTES
+    const room =
+      counts === this.#kafka
+        ? fitting - this.#toServices
+        : serviceRoomOf(fitting, this.#toServices - counts.total)
+    return Math.min(wanted + streams, Math.ceil(room))
   }
 
   #findLimit(
@@ -157,7 +186,7 @@ export class ConnectionLimiter {
     const { descriptors } = this.#options
     const settings = this.#settings
     if (!descriptors.mayBeTaken(descriptor)) return 'loggerhead.open.files.reserve'
-    if (counts.total >= settings.value('max.connections') + streams) return 'max.connections'
+    if (counts.total >= this.#connectionsMaxOf(counts, streams)) return 'max.connections'
     const count = counts.byAddress.get(host) ?? 0
     const own = this.#addressLimits().get(host)
     if (own !== undefined && count >= own) return 'max.connections.per.ip'

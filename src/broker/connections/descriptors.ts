@@ -57,17 +57,17 @@ export class Descriptors {
 
   /** Returns whether a service with `own` connections may have one more, beside those of other services. */
   mayBeTakenByService(own: number, others: number): boolean {
-    return own < SINGLE_SERVICE_SHARE * (this.#shareOf(SERVICES_SHARE) - others)
+    return own < serviceRoomOf(this.#connectionsMax, others)
   }
 
   /** The number of connections that the port for health may keep, including those of the console. */
   get healthPortMax(): number {
-    return this.#shareOf(HEALTH_PORT_SHARE)
+    return shareOf(this.#connectionsMax, HEALTH_PORT_SHARE)
   }
 
-  #shareOf(share: number): number {
+  get #connectionsMax(): number {
     const { max = Infinity, reserve, filesMax } = this.#options
-    return Math.max(SHARE_MIN, Math.floor(share * (max - reserve - filesMax - IDLE_DESCRIPTORS)))
+    return max - reserve - filesMax - IDLE_DESCRIPTORS
   }
 
   #leaves(reserve: number, descriptor: number | undefined): boolean {
@@ -75,6 +75,15 @@ export class Descriptors {
     if (max === undefined || descriptor === undefined) return true
     return descriptor < max - reserve - unopenedFiles()
   }
+}
+
+/** Returns how many of the process's connections one service may have, beside those of other services. */
+export function serviceRoomOf(connectionsMax: number, others: number): number {
+  return SINGLE_SERVICE_SHARE * (shareOf(connectionsMax, SERVICES_SHARE) - others)
+}
+
+function shareOf(connectionsMax: number, share: number): number {
+  return Math.max(SHARE_MIN, Math.floor(share * connectionsMax))
 }
 
 /** Returns how many segment files each log directory may keep open. */

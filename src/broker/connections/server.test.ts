@@ -88,7 +88,14 @@ describe('connections', () => {
     } as unknown as LoginsOptions)
     const descriptors = new Descriptors({ max: 100, reserve: 16, filesMax: 20, unopenedFiles: () => 20 })
     const logger = { ...silentLogger, limited: (_cause: string, fields: LogFields) => lines.push(fields) }
-    const limiter = new ConnectionLimiter({ settings: config, clock, logger, limitHits, descriptors })
+    const limiter = new ConnectionLimiter({
+      settings: config,
+      clock,
+      logger,
+      limitHits,
+      descriptors,
+      tlsMemoryBytes: () => Infinity,
+    })
     const clientMemory = () => ({
       resources: bareContext(config).resources,
       responses: new ResponseMemory(128 << 20),

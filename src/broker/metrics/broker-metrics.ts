@@ -132,14 +132,16 @@ function addressOf(config: Config, server: Server): string {
   return `${host || bound?.host}:${port || (bound?.port ?? port)}`
 }
 
-function registerConnections(metrics: Metrics, { settings, server, limiter }: MeasuredParts): void {
+function registerConnections(metrics: Metrics, { server, limiter }: MeasuredParts): void {
   const { counters } = server
   metrics.gauge('loggerhead_connections', 'Open connections of Kafka clients.', () => server.connectionCount)
   metrics.gauge('loggerhead_kv_connections', 'Open connections to the key-value store.', () =>
     limiter.connectionsTo('kv'),
   )
-  metrics.gauge('loggerhead_connections_max', 'The setting max.connections.', () =>
-    settings.value('max.connections'),
+  metrics.gauge(
+    'loggerhead_connections_max',
+    'The limit on connections of Kafka clients.',
+    () => limiter.connectionsMax,
   )
   metrics.counter(
     'loggerhead_connections_accepted_total',

@@ -287,7 +287,7 @@ export const kafkaSettings = {
     kafka: 2_147_483_647,
     min: 0,
     dynamic: true,
-    doc: 'Maximum number of connections. New connections above it are closed immediately.',
+    doc: 'Maximum number of connections. Further ones are closed. With TLS and little memory, the default is lower.',
   }),
   'max.connections.per.ip': int(1000, {
     kafka: 2_147_483_647,

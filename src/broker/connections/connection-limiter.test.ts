@@ -1,0 +1,52 @@
+import { describe, expect, test } from 'vitest'
+import { FakeConnection } from '../../../test/support/fake-connection.ts'
+import { ManualClock } from '../../../test/support/manual-clock.ts'
+import { silentLogger } from '../../base/logger.ts'
+import { LimitHits } from '../requests/limit-hits.ts'
+import { loadConfig } from '../settings/load.ts'
+import { ConnectionLimiter } from './connection-limiter.ts'
+import { Descriptors } from './descriptors.ts'
+
+const connection = new FakeConnection('127.0.0.1')
+
+const limiterWith = (gibibytes: number) =>
+  new ConnectionLimiter({
+    settings: loadConfig(),
+    clock: new ManualClock(),
+    logger: silentLogger,
+    limitHits: new LimitHits(),
+    descriptors: new Descriptors({ max: undefined, reserve: 0, filesMax: 0, unopenedFiles: () => 0 }),
+    tlsMemoryBytes: () => gibibytes * 2 ** 30,
+  })
+
+function fillListeners(limiter: ConnectionLimiter): number {
+  let count = 0
+  for (; limiter.findLimit(connection) === undefined; count++) limiter.enter(connection.remote.host)
+  return count
+}
+
+function fillPort(limiter: ConnectionLimiter, port: string): number {
+  const admit = limiter.admitTo(port)
+  let count = 0
+  while (admit(connection)) count++
+  return count
+}
+
+describe('with TLS', () => {
+  test('the default number of connections fits into half of the memory', () => {
+    expect([1, 4].map(gibibytes => fillListeners(limiterWith(gibibytes)))).toEqual([2_622, 10_000])
+  })
+
+  test("a service leaves memory for other services and for Kafka's clients", () => {
+    const limiter = limiterWith(1)
+    expect([fillPort(limiter, 'events'), fillPort(limiter, 'kv'), fillListeners(limiter)]).toEqual([
+      1_415, 142, 1_065,
+    ])
+  })
+
+  test('an operator can allow more while the broker runs', () => {
+    const limiter = limiterWith(1)
+    limiter.follow(loadConfig({ overrides: { 'max.connections': 5_000 } }))
+    expect(fillListeners(limiter)).toBe(5_000)
+  })
+})
