@@ -401,6 +401,7 @@ async function openCluster(start: Start, { folders, directories, producers, time
     engines,
     housekeeping,
     ignored,
+    protection,
     topicCreation,
     users,
     signedLogins,
@@ -455,7 +456,17 @@ function openStateMachines(
 function contextOf(
   start: Start,
   { directories }: OpenStorage,
-  { cluster, authorizer, settings, housekeeping, ignored, topicCreation, users, signedLogins }: OpenCluster,
+  {
+    cluster,
+    authorizer,
+    settings,
+    housekeeping,
+    ignored,
+    protection,
+    topicCreation,
+    users,
+    signedLogins,
+  }: OpenCluster,
   owners: OpenGroups & OpenStateMachines,
 ): BrokerContext {
   const { config, certificates, clock, random, logger, limitHits, stops } = start
@@ -463,7 +474,6 @@ function contextOf(
   stops.push(() => keys.close())
   const tokens = new TokenIssuer({ config, cluster, users, clock, random, logger })
   stops.push(() => tokens.close())
-  const protection = new TopicProtection(start.topicTable, config)
   const logLevels = new LogLevels(logger)
   for (const written of [settings.shared, settings.own]) ignored.warnOfBroker(written)
   const sessionsMax = config.value('max.incremental.fetch.session.cache.slots')
