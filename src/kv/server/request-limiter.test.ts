@@ -25,6 +25,14 @@ test.each([
   expect(written).toEqual(['root'])
 })
 
+test('the waiting writes of one user leave places for the requests of others', async () => {
+  const { store, region, clock } = await MemoryStore.open({ limits: { quota: 100_000, requests: 20 } })
+  region.cleaner.run = () => new Promise(() => {})
+  for (let count = 0; count < 20; count++) store.transact(txn, undefined, { owner: 'ann' }).catch(() => {})
+  await clock.settle()
+  await expect(store.transact(txn)).resolves.toMatchObject({ succeeded: true })
+})
+
 test('the leases of one user cannot fill a small quota', async () => {
   const { store } = await MemoryStore.open({ limits: { quota: 10_000 } })
   const grantMany = async () => {

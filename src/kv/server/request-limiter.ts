@@ -11,7 +11,7 @@
  * Commands of the store itself do not come through here. So leases end also when clients send too much.
  */
 
-import type { Owner } from '../../base/owner-quota.ts'
+import { type Owner, OwnerQuota } from '../../base/owner-quota.ts'
 import type { RpcCaller } from '../../base/rpc.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
@@ -84,7 +84,8 @@ export class RequestLimiter {
   readonly #memory: Semaphore
   /** The same for each user with a share who has commands on their way. */
   readonly #memoryByOwner = new Map<string, Semaphore>()
-  #requests = 0
+  /** Waiting requests count too, so one user's backlog must not take all places. */
+  readonly #requests = new OwnerQuota()
   #failed = 0
 
   constructor(options: RequestLimiterOptions) {
@@ -94,7 +95,7 @@ export class RequestLimiter {
 
   /** Number of requests that are not answered yet. */
   get requests(): number {
-    return this.#requests
+    return this.#requests.used
   }
 
   /** Number of commands whose outcome is unknown, because they had no leader or were not applied in time. */
@@ -124,8 +125,8 @@ export class RequestLimiter {
   /** Serves a request that takes some bytes of memory until it is answered. Waits until they are free. */
   async run<T>(bytes: number, serve: () => Promise<T>, owner?: Owner): Promise<T> {
     const { limits } = this.#options
-    if (this.#requests >= limits.max.requests) limits.refuse('requests', 'TOO_MANY_REQUESTS')
-    this.#requests++
+    if (!this.#requests.allows(owner, 1, limits.max.requests)) limits.refuse('requests', 'TOO_MANY_REQUESTS')
+    this.#requests.add(owner, 1)
     const own = owner ? this.#memoryOf(owner) : undefined
     if (own) await own.acquire(bytes)
     const waiting = bytes > 0 ? this.#memory.acquire(bytes) : undefined
@@ -134,7 +135,7 @@ export class RequestLimiter {
       if (waiting) await waiting
       return await serve()
     } finally {
-      this.#requests--
+      this.#requests.add(owner, -1)
       this.#memory.release(bytes)
       own?.release(bytes)
       if (own && !own.isBusy) this.#memoryByOwner.delete(owner!)
