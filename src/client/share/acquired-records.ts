@@ -55,6 +55,8 @@ export interface AcquiredRecord {
   readonly record: BatchRecord
   readonly deliveryCount: number
   deferred?: DeferredRecords | undefined
+  /** What `deferred` becomes if the caller drops the payload. It has no batch. Needs an allowance. */
+  readonly origin?: DeferredRecords | undefined
 }
 
 /** The largest batch that a reader with an allowance remembers. */
@@ -77,6 +79,8 @@ interface Place {
   readonly batch: OpenBatch
   readonly crc: number
   readonly isHuge: boolean
+  /** The memory that it keeps alive: the inflated records, or the response. */
+  readonly bytes: number
   /** The number of records that the cursor has not reached yet. */
   left: number
   /** The offset of the record at the cursor. */
@@ -90,6 +94,10 @@ export class AcquiredReader {
 
   constructor(limits: DecodeLimits = {}) {
     this.#limits = limits
+  }
+
+  get rememberedBytes(): number {
+    return this.#place?.bytes ?? 0
   }
 
   /** Frees the batch that was read last. */
@@ -147,27 +155,30 @@ export class AcquiredReader {
       return
     }
     let deferred: DeferredRecords | undefined
+    let origin: DeferredRecords | undefined
     if (allowance) {
       const size = records.reduce((sum, record) => sum + decodedBytesOf(record), 0)
+      const batch = bytes.subarray(at, at + batchBytesOf(bytes, at))
+      origin = this.#originOf(batch, range, size)
       if (size <= allowance.bytes) allowance.bytes -= size
-      else deferred = this.#defer(bytes.subarray(at, at + batchBytesOf(bytes, at)), range, size)
+      else deferred = { ...origin, batch }
       records = records.map(deferred ? withoutPayload : copyOfRecord)
     }
     for (const record of records) {
       if (record.offset > next) found.push({ first: next, last: record.offset - 1 })
-      found.push({ record, deliveryCount: range.deliveryCount, deferred })
+      found.push({ record, deliveryCount: range.deliveryCount, deferred, origin })
       next = record.offset + 1
     }
     if (next <= range.lastOffset) found.push({ first: next, last: range.lastOffset })
   }
 
-  #defer(batch: Buffer, range: AcquiredRange, decodedBytes: number): DeferredRecords {
+  #originOf(batch: Buffer, range: AcquiredRange, decodedBytes: number): DeferredRecords {
     const decode = async (bytes: Buffer) =>
       (await new AcquiredReader(this.#limits).#recordsIn(bytes, 0, range)).map(copyOfRecord)
     return {
       bytes: batch.length + decodedBytes,
       batchBytes: batch.length,
-      batch,
+      batch: undefined,
       crc: crcOf(batch, 0),
       decode,
     }
@@ -187,7 +198,11 @@ export class AcquiredReader {
     if (damage) throw new KafkaError('CORRUPT_MESSAGE', damage)
     const walk = (batch: OpenBatch) => {
       const left = isControl(bytes, at) ? 0 : batch.count
-      return this.#walk({ batch, crc, isHuge: isHugeBatch(batch, bytes), left, offset: -1 }, range)
+      const size = Math.max(batch.cursor.end, bytes.length)
+      return this.#walk(
+        { batch, crc, isHuge: isHugeBatch(batch, bytes), bytes: size, left, offset: -1 },
+        range,
+      )
     }
     return this.#limits.inflater?.open(bytes, at, walk) ?? walk(openRecords(bytes, at))
   }

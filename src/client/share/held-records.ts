@@ -186,7 +186,7 @@ export class HeldRecords {
     for (const lock of this.#locks.values()) this.#lose(lock, reason)
   }
 
-  #lock({ record, deliveryCount, deferred }: AcquiredRecord, untilMs: number): Lock {
+  #lock({ record, deliveryCount, deferred, origin }: AcquiredRecord, untilMs: number): Lock {
     const earlier = this.#locks.get(record.offset)
     if (earlier) this.#lose(earlier, expired())
     const lock: Lock = {
@@ -194,6 +194,7 @@ export class HeldRecords {
       record,
       deliveryCount,
       deferred,
+      origin,
       untilMs,
       outcome: undefined,
       isRenewing: false,

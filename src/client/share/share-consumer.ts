@@ -15,6 +15,7 @@ import { KafkaError } from '../../protocol/errors.ts'
 import { newUuid } from '../../protocol/uuid.ts'
 import { topicErrorOf } from '../error-response.ts'
 import type { KafkaClient } from '../kafka-client.ts'
+import type { AcquiredReader } from './acquired-records.ts'
 import type { Delivery, DeliveryEvents, SharePartition } from './held-records.ts'
 import { isRetriable, RetryBackoff } from './retry-backoff.ts'
 import { type Assignment, ShareMember } from './share-member.ts'
@@ -30,6 +31,8 @@ export interface ShareConsumerOptions extends DeliveryEvents, FetchLimits {
   readonly waitMs?: number
   /** Called for each record. The caller must acknowledge it sooner or later. */
   deliver(delivery: Delivery): void
+  /** Called when a fetch has delivered all its records, if any. */
+  fetched?(): void
   /** Called when the consumer is in trouble. It keeps trying. */
   failed(error: Error): void
 }
@@ -95,6 +98,11 @@ export class ShareConsumer {
     } finally {
       this.#refuseStart = undefined
     }
+  }
+
+  /** The last reader of each session, which may remember a batch. */
+  get lastReaders(): AcquiredReader[] {
+    return [...this.#sessions.values()].flatMap(({ lastReader }) => lastReader ?? [])
   }
 
   /** Asks for `count` more records, or for fewer if it is negative. */
@@ -205,6 +213,7 @@ export class ShareConsumer {
     this.#fetching.delete(session)
     this.request(count - deliveries.length)
     for (const delivery of deliveries) this.#options.deliver(delivery)
+    this.#options.fetched?.()
   }
 
   /** Finds the leaders of the assigned partitions, and tells each session its partitions. */

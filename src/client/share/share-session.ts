@@ -116,6 +116,11 @@ export class ShareSession {
     return this.#epoch > 0 && !this.#some(({ isWanted, isListed }) => isWanted && !isListed)
   }
 
+  /** With `decodedBytes`, no other reader remembers a batch. */
+  get lastReader(): AcquiredReader | undefined {
+    return this.#lastReader
+  }
+
   /** Whether the next request may ask for records. */
   get canFetch(): boolean {
     return this.isEstablished && this.#some(({ isWanted }) => isWanted) && !this.#mustAcknowledge

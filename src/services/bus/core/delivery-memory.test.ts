@@ -25,9 +25,13 @@ setFlagsFromString('--expose-gc')
 const collectGarbage = runInNewContext('gc')
 
 /**
- * Writes batches that inflate to one `VALUE`. Returns a function that counts the inflated copies in memory.
+ * Writes batches that inflate to `values`. Returns a function that counts the inflated copies in memory.
  */
-async function produce({ cluster }: PushScene, batches: number): Promise<() => Promise<number>> {
+async function produce(
+  { cluster }: PushScene,
+  batches: number,
+  values = [VALUE],
+): Promise<() => Promise<number>> {
   const zlib = process.getBuiltinModule('node:zlib')
   const outputs: WeakRef<ArrayBufferLike>[] = []
   // Virtual time does not wait for Node's thread pool.
@@ -40,9 +44,12 @@ async function produce({ cluster }: PushScene, batches: number): Promise<() => P
   await cluster.client.requireTopic('orders')
   const leader = await cluster.client.toLeader(cluster.client.view.findPartition('orders', 0)!.leader)
   for (let count = 0; count < batches; count++) {
-    const records = buildBatch([{ value: VALUE, timestamp: cluster.client.clock.wall() }], {
-      compression: 'zstd',
-    })
+    const records = buildBatch(
+      values.map(value => ({ value, timestamp: cluster.client.clock.wall() })),
+      {
+        compression: 'zstd',
+      },
+    )
     const topic = {
       name: 'orders',
       topicId: cluster.client.view.topicIdOf('orders'),
@@ -153,6 +160,25 @@ test('a queue keeps large records compressed until it sends them, and the wait c
     { settings: { ...settings, 'group.share.record.lock.duration.ms': 2_000 } },
   ))
 
+test('the batches that members of queues remember share a bound, and are freed when the members leave', () =>
+  PushScene.play(
+    async scene => {
+      const countCopies = await produce(scene, 1, ['small', VALUE])
+      for (const name of READERS) {
+        const demand = { topics: ['orders'], from: 'earliest' }
+        const { json } = await scene.bus.fetch(`POST /events/v1/queues/${name}/receive`, demand)
+        await scene.bus.fetch(`POST /events/v1/queues/${name}/ack`, {
+          receipts: [json.deliveries[0].receipt],
+        })
+      }
+      expect(await countCopies()).toBeLessThanOrEqual(VALUES_MAX)
+      expect(await leasedBytes(scene)).toBeGreaterThan(VALUE.length)
+      await scene.cluster.pause(36_000)
+      expect(await leasedBytes(scene)).toBe(0)
+    },
+    { settings },
+  ))
+
 test('streams that catch up and are not read share a bound', () =>
   PushScene.play(
     async scene => {
@@ -193,6 +219,29 @@ test('a queue that waits for memory drops its batch, and fetches it again withou
       const delivered = (await readAll()).map(one => [one.deliveryCount, one.event.data === LARGE_VALUE])
       expect(delivered).toEqual(READERS.map(() => [1, true]))
       expect(await leasedBytes(scene)).toBe(0)
+    },
+    { settings },
+  ))
+
+test('a queue that waits for memory drops the records that it has decoded', () =>
+  PushScene.play(
+    async scene => {
+      const readAll = await stallQueues(scene)
+      await scene.bus.console.createTopic('mails')
+      await scene.bus.console.produce('mails', [VALUE])
+      const spy = vi.spyOn(AcquiredReader.prototype, 'read')
+      onTestFinished(() => spy.mockRestore())
+      const waiting = scene.bus.fetch('POST /events/v1/queues/mailer/receive', {
+        topics: ['mails'],
+        from: 'earliest',
+      })
+      await scene.cluster.until(() => spy.mock.calls.length > 0)
+      await scene.cluster.pause(100)
+      const [{ record }] = await spy.mock.results[0]!.value
+      expect(record.value?.length).toBeUndefined()
+      await readAll()
+      const [{ deliveryCount, event }] = (await waiting).json.deliveries
+      expect([deliveryCount, event.data === VALUE]).toEqual([1, true])
     },
     { settings },
   ))

@@ -52,6 +52,11 @@ export class DeliveryMemory {
     return this.#quota.used
   }
 
+  /** Whether what only saves work may be kept. It must not make readers wait. */
+  get hasRoomForCaches(): boolean {
+    return this.#waiting.size === 0 && this.usedBytes <= this.#host.settings.value(LIMIT) / 2
+  }
+
   /** `reclaim` asks the holder of an idle lease to drop the records that it can read again. */
   lease(user: string, reclaim?: () => void): MemoryLease {
     const holder = { user, reclaim, bytes: 0, isIdle: false }

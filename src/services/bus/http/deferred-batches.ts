@@ -1,5 +1,5 @@
 /**
- * Drops the stored batches of locked records while their receiver waits for memory, and fetches them again.
+ * Drops the payloads of locked records for which there is no memory, and fetches their batches again.
  * A second ShareFetch would count as a further delivery, so this uses Fetch.
  *
  * Invariant: a `DeferredRecords` is replaced and never changed, because another receiver may be sending it.
@@ -10,6 +10,7 @@ import { type DeferredRecords, decodedBytesOf } from '../../../client/share/acqu
 import type { Delivery } from '../../../client/share/held-records.ts'
 import { Fetch } from '../../../protocol/messages/fetch.ts'
 import { batchPositions, crcOf } from '../../../protocol/record-batch.ts'
+import type { MemoryLease } from '../core/delivery-memory.ts'
 
 const RETRY_MS = 100
 
@@ -21,9 +22,17 @@ export function deliveryBytesOf(deliveries: readonly Delivery[]): number {
   return deliveries.reduce((sum, { record }) => sum + decodedBytesOf(record), storedBytes + decodingBytes)
 }
 
-export function dropBatches(deliveries: readonly Delivery[], keptBytesMax: number): void {
-  for (const [{ batchBytes }, some] of byBatch(deliveries))
-    if (batchBytes > keptBytesMax) setBatch(some, undefined)
+/** Sizes a lease for deliveries. If there is no room, drops their payloads and returns false. */
+export function coverOrDrop(lease: MemoryLease, deliveries: readonly Delivery[]): boolean {
+  if (lease.tryResize(deliveryBytesOf(deliveries))) return true
+  for (const delivery of deliveries) dropPayload(delivery)
+  lease.resize(0)
+  return false
+}
+
+export function dropPayload(delivery: Delivery): void {
+  Object.assign(delivery.record, { key: null, value: null, headers: [] })
+  delivery.deferred = delivery.origin
 }
 
 export function lacksBatch({ deferred }: Delivery): boolean {
@@ -72,7 +81,7 @@ function byBatch(deliveries: readonly Delivery[]): Map<DeferredRecords, Delivery
   )
 }
 
-function setBatch(deliveries: readonly Delivery[], batch: Buffer | undefined): void {
+function setBatch(deliveries: readonly Delivery[], batch: Buffer): void {
   const deferred = { ...deliveries[0]!.deferred!, batch }
   for (const delivery of deliveries) delivery.deferred = deferred
 }

@@ -10,7 +10,8 @@
  *   ended, because the group counts each lock as a delivery.
  * - It renews a lock only for `extend`, and while its receiver waits for memory. So the events of a dead
  *   worker come again.
- * - It fetches no more while many of its records are not covered by the bus's delivery memory.
+ * - What it keeps of a fetch counts towards the bus's delivery memory. What has no room there is dropped.
+ * - It fetches no more while many of its records wait to be sent.
  * - A receipt is random, and ends with its lock.
  */
 
@@ -22,9 +23,9 @@ import type { Delivery, Outcome } from '../../../client/share/held-records.ts'
 import { ShareConsumer } from '../../../client/share/share-consumer.ts'
 import { prepareShareGroup, type ShareStart } from '../../../client/share/share-start.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
-import type { MemoryLease } from '../core/delivery-memory.ts'
+import type { DeliveryMemory, MemoryLease } from '../core/delivery-memory.ts'
 import { HEADERS_MAX } from '../events/cloud-event.ts'
-import { deliveryBytesOf, dropBatches, lacksBatch, restoreBatches } from './deferred-batches.ts'
+import { coverOrDrop, deliveryBytesOf, lacksBatch, restoreBatches } from './deferred-batches.ts'
 
 /**
  * The wait of a fetch. Nothing can cancel one, so it may lock records this long after a receiver has gone.
@@ -32,9 +33,9 @@ import { deliveryBytesOf, dropBatches, lacksBatch, restoreBatches } from './defe
 const FETCH_WAIT_MS = 100
 const FETCH_BYTES = 128 << 10
 /**
- * The size of the decoded records that one fetch keeps, and of the uncovered ones at which fetching pauses.
+ * The size of the decoded records that one fetch keeps, and of the unsent ones at which fetching pauses.
  */
-const UNCOVERED_BYTES_MAX = 512 << 10
+const UNSENT_BYTES_MAX = 512 << 10
 /** The longest time for which a receiver waits for its last fetches, in case a leader hangs. */
 const DRAIN_MS = 1_000
 /** The time for which a spare record waits for the next receiver. */
@@ -48,6 +49,7 @@ export type Verdict = 'done' | 'stale' | 'unknown'
 interface Receiver {
   readonly max: number
   readonly locks: Lock[]
+  readonly lease: MemoryLease
   /** Whether the consumer still has its demand. */
   isOpen: boolean
   readonly woken: PromiseWithResolvers<Error | undefined>
@@ -56,7 +58,7 @@ interface Receiver {
 export interface Lock {
   readonly delivery: Delivery
   readonly token: string
-  uncoveredBytes: number
+  unsentBytes: number
   /** The requests that wait for the leader. */
   waiters: { readonly action: Action; resolve(verdict: Verdict): void }[]
 }
@@ -74,24 +76,32 @@ export class QueueMember {
   readonly #locks = new Map<Delivery, Lock>()
   readonly #receipts = new Map<string, Lock>()
   readonly #spares = new Map<Lock, Timer>()
+  readonly #memory: DeliveryMemory
+  readonly #spareLease: MemoryLease
+  /** For the batches that the consumer remembers, so that it need not inflate them again. */
+  readonly #cacheLease: MemoryLease
   #calls = 0
-  #uncoveredBytes = 0
+  #unsentBytes = 0
 
   /** The member owns the client. */
-  constructor(client: KafkaClient, user: string, start: ShareStart) {
+  constructor(client: KafkaClient, user: string, start: ShareStart, memory: DeliveryMemory) {
     this.user = user
     this.group = start.group
     this.usedMs = client.clock.mono()
     this.#client = client
+    this.#memory = memory
+    this.#spareLease = memory.lease(user)
+    this.#cacheLease = memory.lease(user, () => this.#dropCache())
     this.#consumer = new ShareConsumer(client, {
       group: start.group,
       topics: start.topics,
       renewsLocks: false,
       waitMs: FETCH_WAIT_MS,
       fetchBytes: FETCH_BYTES,
-      decodedBytes: UNCOVERED_BYTES_MAX,
+      decodedBytes: UNSENT_BYTES_MAX,
       headersMax: HEADERS_MAX,
       deliver: delivery => this.#lock(delivery),
+      fetched: () => this.#cover(),
       renewed: delivery => this.#renewed(delivery),
       confirmed: delivery => this.#unlock(delivery, 'done'),
       lost: (delivery, reason) => this.#unlock(delivery, isExpiry(reason) ? 'stale' : 'unknown'),
@@ -117,15 +127,18 @@ export class QueueMember {
     this.#calls++
     try {
       await this.#started
-      const collected = signal.aborted ? [] : await this.#collect(max, waitMs, signal)
+      const collected = signal.aborted ? [] : await this.#collect(max, waitMs, lease, signal)
       await this.#waitForMemory(collected, lease, signal)
       const locks = collected.filter(({ delivery }) => this.#locks.has(delivery))
       for (const lock of locks) {
         if (signal.aborted) this.#offer(lock)
         else if (lacksBatch(lock.delivery)) lock.delivery.acknowledge('release')
-        else this.#setUncovered(lock, 0)
+        else this.#setUnsent(lock, 0)
       }
-      return signal.aborted ? [] : locks.filter(({ delivery }) => !lacksBatch(delivery))
+      if (!signal.aborted) return locks.filter(({ delivery }) => !lacksBatch(delivery))
+      lease.resize(0)
+      if (locks.length > 0) this.#cover()
+      return []
     } finally {
       this.#calls--
       this.usedMs = this.#client.clock.mono()
@@ -148,16 +161,18 @@ export class QueueMember {
     this.#wakeAll()
     for (const { delivery } of this.#locks.values()) delivery.acknowledge('release')
     await this.#consumer.close()
+    this.#dropCache()
     await this.#client.close()
   }
 
-  async #collect(max: number, waitMs: number, signal: AbortSignal): Promise<Lock[]> {
+  async #collect(max: number, waitMs: number, lease: MemoryLease, signal: AbortSignal): Promise<Lock[]> {
     const { clock } = this.#client
-    const receiver: Receiver = { max, locks: [], isOpen: true, woken: Promise.withResolvers() }
+    const receiver: Receiver = { max, locks: [], lease, isOpen: true, woken: Promise.withResolvers() }
     const wake = () => receiver.woken.resolve(undefined)
     this.#receivers.add(receiver)
     this.#consumer.request(max)
     for (const lock of [...this.#spares.keys()].slice(0, max)) this.#offer(lock)
+    if (receiver.locks.length > 0) this.#cover()
     const stopListening = onAbort(signal, wake)
     const error = await waitAtMost(clock, waitMs, receiver.woken.promise, 'queue-wait')
     stopListening()
@@ -173,24 +188,37 @@ export class QueueMember {
 
   /** Keeps the locks meanwhile, because an expiry would count as a failed delivery. */
   async #waitForMemory(locks: readonly Lock[], lease: MemoryLease, signal: AbortSignal): Promise<void> {
-    const deliveries = locks.map(({ delivery }) => delivery)
+    const deliveries = deliveriesOf(locks)
     const whileRenewing = async (work: Promise<unknown>) => {
       const done = work.then(() => true)
       while (!(await waitAtMost(this.#client.clock, RENEW_MS, done, 'queue-memory')))
         for (const delivery of deliveries) delivery.renew()
     }
-    const bytes = deliveryBytesOf(deliveries)
-    if (!lease.tryResize(bytes)) {
-      dropBatches(deliveries, FETCH_BYTES)
-      await whileRenewing(lease.acquire(bytes, signal))
+    if (!coverOrDrop(lease, deliveries)) {
+      this.#dropCache()
+      await whileRenewing(lease.acquire(deliveryBytesOf(deliveries), signal))
     }
     if (deliveries.some(lacksBatch)) await whileRenewing(restoreBatches(this.#client, deliveries, signal))
   }
 
+  /** Brings the leases up to date, after records have arrived or changed hands. */
+  #cover(): void {
+    coverOrDrop(this.#spareLease, deliveriesOf(this.#spares.keys()))
+    for (const { lease, locks } of this.#receivers)
+      if (locks.length > 0) coverOrDrop(lease, deliveriesOf(locks))
+    this.#cacheLease.resize(this.#consumer.lastReaders.reduce((sum, one) => sum + one.rememberedBytes, 0))
+    if (!this.#memory.hasRoomForCaches) this.#dropCache()
+  }
+
+  #dropCache(): void {
+    for (const reader of this.#consumer.lastReaders) reader.forget()
+    this.#cacheLease.resize(0)
+  }
+
   #lock(delivery: Delivery): void {
     const token = this.#client.random.bytes(16).toString('base64url')
-    const lock: Lock = { delivery, token, uncoveredBytes: 0, waiters: [] }
-    this.#setUncovered(lock, delivery.deferred?.bytes ?? decodedBytesOf(delivery.record))
+    const lock: Lock = { delivery, token, unsentBytes: 0, waiters: [] }
+    this.#setUnsent(lock, delivery.deferred?.bytes ?? decodedBytesOf(delivery.record))
     this.#locks.set(delivery, lock)
     this.#receipts.set(lock.token, lock)
     // The demand follows the open receivers, and this record may go to none of them.
@@ -198,10 +226,10 @@ export class QueueMember {
     this.#offer(lock)
   }
 
-  #setUncovered(lock: Lock, bytes: number): void {
-    this.#uncoveredBytes += bytes - lock.uncoveredBytes
-    lock.uncoveredBytes = bytes
-    this.#consumer.setPaused(this.#uncoveredBytes >= UNCOVERED_BYTES_MAX)
+  #setUnsent(lock: Lock, bytes: number): void {
+    this.#unsentBytes += bytes - lock.unsentBytes
+    lock.unsentBytes = bytes
+    this.#consumer.setPaused(this.#unsentBytes >= UNSENT_BYTES_MAX)
   }
 
   /** Gives a record to the receiver that has waited longest, or keeps it as a spare. */
@@ -226,6 +254,7 @@ export class QueueMember {
   #dropSpare(lock: Lock): void {
     this.#spares.get(lock)?.cancel()
     this.#spares.delete(lock)
+    if (this.#spares.size === 0) this.#spareLease.resize(0)
   }
 
   #renewed(delivery: Delivery): void {
@@ -237,7 +266,7 @@ export class QueueMember {
     const lock = this.#locks.get(delivery)
     if (!lock) return // its session has ended before the consumer could deliver it
     this.#locks.delete(delivery)
-    this.#setUncovered(lock, 0)
+    this.#setUnsent(lock, 0)
     this.#receipts.delete(lock.token)
     this.#dropSpare(lock)
     this.usedMs = this.#client.clock.mono()
@@ -247,6 +276,10 @@ export class QueueMember {
   #wakeAll(error?: Error): void {
     for (const { woken } of this.#receivers) woken.resolve(error)
   }
+}
+
+function deliveriesOf(locks: Iterable<Lock>): Delivery[] {
+  return Array.from(locks, ({ delivery }) => delivery)
 }
 
 function isExpiry(reason: Error): boolean {

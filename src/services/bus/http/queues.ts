@@ -27,6 +27,7 @@ import { DeliveryMemory, type MemoryLease } from '../core/delivery-memory.ts'
 import { callBroker, remote } from '../core/remote.ts'
 import { type Call, route } from '../core/route.ts'
 import { eventOf, PIECE_BYTES, structuredPiecesOf } from '../events/cloud-event.ts'
+import { dropPayload } from './deferred-batches.ts'
 import { type Action, type Lock, QueueMember, type Verdict } from './queue-member.ts'
 
 const MEMBERS_MAX = 'loggerhead.events.queue.members.max'
@@ -99,6 +100,7 @@ export class Queues {
         await member.receive(demand.max, Math.max(demand.waitMs, WAIT_MS_MIN), lease, request.signal),
       ]
     } catch (error) {
+      lease.resize(0)
       // The next request begins with a new member, and so learns at once whether the trouble lasts.
       if (member.isIdle && this.#members.get(key) === member) this.#retire(key)
       throw error
@@ -135,7 +137,7 @@ export class Queues {
     this.#makeRoom(principal)
     const from = demand.from && ({ earliest: 'start', latest: 'end' } as const)[demand.from]
     const start = { group, topics: demand.topics, from, allowCreate: false }
-    const member = new QueueMember(client, principal.user, start)
+    const member = new QueueMember(client, principal.user, start, this.#bus.part(DeliveryMemory))
     this.#members.set(key, member)
     this.#expireLater()
     return member
@@ -197,10 +199,7 @@ async function receive({ group }: { group: string }, call: Call, demand: Demand)
       }
     } finally {
       // A lock outlasts the response, and the lease.
-      for (const { delivery } of locks) {
-        Object.assign(delivery.record, { key: null, value: null, headers: [] })
-        delivery.deferred = undefined
-      }
+      for (const { delivery } of locks) dropPayload(delivery)
       lease.resize(0)
     }
   }
