@@ -165,6 +165,10 @@ test('fixed limits have the values of the source', () => {
       'src/base/node/http/http1-server.ts',
       'unreadBytesMax: 256 << 20',
     ],
+    'padding of a request with HTTP/1.1: empty lines before it, and what frames a chunk beyond 256 bytes': [
+      'src/base/node/http/padding-limit.ts',
+      'PADDING_BYTES_MAX = 112 << 10',
+    ],
     'size of a request to the key-value store without a login, if it demands one': [
       'src/base/rpc.ts',
       'SMALL_MESSAGE_BYTES = 16 << 10',

@@ -44,6 +44,7 @@ import { faultHandlerOf, guardEmitter } from '../socket-guard.ts'
 import { afterTick } from '../time/real-time.ts'
 import { certificateSubjectOf } from '../tls-acceptor.ts'
 import { type Http1Bodies, Http1Body } from './http1-body.ts'
+import { PaddingLimit } from './padding-limit.ts'
 import { TinyPieces } from './tiny-pieces.ts'
 import { UnreadResponses } from './unread-responses.ts'
 
@@ -94,6 +95,7 @@ export class Http1Server {
   readonly #budget: TurnBudget
   readonly #turns: TurnQueue
   readonly #lastRequests = new WeakMap<Socket, LastRequest>()
+  readonly #paddings = new WeakMap<Socket, PaddingLimit>()
   readonly #pieces: TinyPieces
   /** The connections of each address, the oldest first. */
   readonly #byAddress = new Map<string | undefined, Set<Socket>>()
@@ -139,6 +141,7 @@ export class Http1Server {
     })
     this.#server ??= this.#open()
     this.#server.emit('connection', socket)
+    this.#paddings.set(socket, new PaddingLimit(socket))
     socket.resume()
   }
 
@@ -177,6 +180,7 @@ export class Http1Server {
       const { socket } = request
       if (this.#lastRequests.get(socket)?.isAnswered === false) return void this.#pieces.disconnect(socket)
       if ('transfer-encoding' in request.headers) this.#pieces.watch(request)
+      this.#paddings.get(socket)?.expect(request)
       const last = { url: request.url ?? '', isAnswered: false }
       this.#lastRequests.set(socket, last)
       response.once('finish', () => {

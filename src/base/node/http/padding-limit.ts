@@ -1,0 +1,48 @@
+/**
+ * Disconnects a client that sends bytes which belong to no header and no body: empty lines before a request,
+ * zeros before the size of a chunk, or chunk extensions. Node's parser skips any amount of them, and no
+ * backpressure slows it down.
+ *
+ * Invariant: a body of any size passes, also in chunks of one byte with a signature each.
+ */
+import type { IncomingMessage } from 'node:http'
+import type { Socket } from 'node:net'
+
+/** More than one read of a socket, and the headers and trailers of a request. */
+const PADDING_BYTES_MAX = 112 << 10
+const CHUNK_FRAME_BYTES = 256
+
+interface Parser {
+  readonly constructor: { readonly kOnExecute?: number }
+  [callback: number]: ((parsed: unknown) => unknown) | undefined
+}
+
+export class PaddingLimit {
+  /** The parsed bytes since the last request that its body does not explain. */
+  #bytes = 0
+
+  /** The socket must have its parser. Does nothing in a runtime with another parser than Node's. */
+  constructor(socket: Socket & { parser?: Parser }) {
+    const { parser } = socket
+    const slot = parser?.constructor.kOnExecute ?? -1
+    const afterRead = parser?.[slot]
+    if (!afterRead) return
+    parser[slot] = parsed => {
+      afterRead(parsed)
+      if (typeof parsed === 'number') this.#bytes += parsed
+      if (this.#bytes > PADDING_BYTES_MAX) socket.destroy()
+    }
+  }
+
+  /** Makes room for the body of a new request. */
+  expect(request: IncomingMessage): void {
+    this.#bytes = -Number(request.headers['content-length'] ?? 0)
+    if (!('transfer-encoding' in request.headers)) return
+    const { push } = request
+    request.push = (chunk: Buffer | null) => {
+      // The floor keeps a client from saving up room with tiny chunks.
+      if (chunk) this.#bytes = Math.max(this.#bytes - chunk.length - CHUNK_FRAME_BYTES, -PADDING_BYTES_MAX)
+      return push.call(request, chunk)
+    }
+  }
+}
