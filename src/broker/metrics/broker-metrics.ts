@@ -33,7 +33,6 @@ import type { Throttle } from '../quotas/throttle.ts'
 import type { Dispatcher } from '../requests/dispatch.ts'
 import type { LimitHits } from '../requests/limit-hits.ts'
 import type { RequestResources } from '../requests/request-resources.ts'
-import type { SettingsReader } from '../settings/broker-settings.ts'
 import type { Config } from '../settings/load.ts'
 import type { Sharing } from '../sharing/open-sharing.ts'
 import type { ClientTelemetry } from '../telemetry/client-telemetry.ts'
@@ -57,7 +56,6 @@ import { registerTelemetryMetrics } from './telemetry-metrics.ts'
 /** The parts of the broker that the metrics describe. */
 export interface MeasuredParts extends Pick<BrokerContext, 'certificates'> {
   config: Config
-  settings: SettingsReader
   clock: Clock
   host: HostProcess
   server: Server
