@@ -640,6 +640,21 @@ describe('under memory pressure', () => {
     expect(desk.begun.at(-1)).toBe(2)
   })
 
+  test('records without acks outlast the idle limit, and get their turn among stalls that keep coming', async () => {
+    memory = new RequestMemory(40_000)
+    const stall = () => send(open(), produce(1, 90_000, 0, 0).subarray(0, 50_000))
+    for (let count = 0; count < 5; count++) stall()
+    const sender = open({ idleMs: 5_000 })
+    sender.peer.nextReadBytes = READ_BYTES_MIN
+    let left: Buffer = produce(2, 90_000, 0, 0)
+    for (let second = 0; second < 40; second++) {
+      left = send(sender, left)
+      stall()
+      await clock.advance(1_000)
+    }
+    expect(desk.begun).toEqual([2])
+  })
+
   test('tiny requests that wait do not keep a slab each', () => {
     desk.isOpen = false
     const traffic = Buffer.alloc(200_000)

@@ -169,7 +169,7 @@ export class ConnectionWatch {
       return isInTheWay || now >= deadline ? 'slowRequests' : undefined
     }
     // A paused socket does not report that its client has left, and a Fetch may wait for weeks.
-    const mayBeIdle = !this.#connection.hasRequests || this.#connection.isParked
+    const mayBeIdle = (!this.#connection.hasRequests && unfinishedBytes === 0) || this.#connection.isParked
     return mayBeIdle && now - this.lastActivity >= idleMs ? 'idle' : undefined
   }
 }

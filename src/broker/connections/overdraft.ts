@@ -41,6 +41,7 @@ interface Usage {
 
 interface Account extends Usage {
   readonly waiting: Claim[]
+  stalls: number
   nextEvictionMs?: number
 }
 
@@ -59,7 +60,7 @@ export class Overdraft {
 
   /** Grants a claim now, or lets it wait. The caller must `remove` it in either case. */
   add(claim: Claim): void {
-    const account = this.#accounts.get(claim.owner) ?? { ...NO_USAGE, waiting: [] }
+    const account = this.#accounts.get(claim.owner) ?? { ...NO_USAGE, waiting: [], stalls: 0 }
     this.#accounts.set(claim.owner, account)
     if (account.waiting.length === 0 && this.#hasRoomFor(account)) {
       this.#setState(claim, 'arriving')
@@ -96,8 +97,9 @@ export class Overdraft {
     const account = this.#accounts.get(claim.owner)!
     const { waiting } = account
     if (claim.state !== 'arriving' || waiting.length === 0) return
-    // The newest request is the most likely to have a client that still sends.
-    waiting.unshift(waiting.pop()!)
+    // The newest request is the most likely to have a client that still sends. But every other turn goes to
+    // the oldest, which clients that reconnect and stall again would otherwise bury for ever.
+    if (account.stalls++ % 2 === 0) waiting.unshift(waiting.pop()!)
     account.nextEvictionMs ??= nowMs + BEHIND_STALLS_MS
     if (nowMs < account.nextEvictionMs) return
     account.nextEvictionMs = nowMs + EVICTION_INTERVAL_MS
