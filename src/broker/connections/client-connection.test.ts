@@ -655,6 +655,20 @@ describe('under memory pressure', () => {
     expect(desk.begun).toEqual([2])
   })
 
+  test('ten users who send slowly do not hold up the request of another', () => {
+    const frame = produce(1, 100_000)
+    const sendAs = (user: string, bytes: Buffer) => {
+      const sender = open()
+      sender.client.admit({ user })
+      sender.peer.nextReadBytes = READ_BYTES_MIN
+      send(sender, bytes)
+    }
+    for (const user of range(1, 10))
+      for (let count = 0; count < 10; count++) sendAs(`slow ${user}`, frame.subarray(0, 50_000))
+    sendAs('ann', frame)
+    expect(desk.begun).toEqual([1])
+  })
+
   test('tiny requests that wait do not keep a slab each', () => {
     desk.isOpen = false
     const traffic = Buffer.alloc(200_000)

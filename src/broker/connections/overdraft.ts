@@ -7,6 +7,8 @@
  *
  * Invariants:
  * - An owner gets a grant only while it holds less than is free. So it cannot hold up other owners.
+ * - The smaller limit on requests that still arrive never refuses an owner's only one. A few slow senders
+ *   could use that limit up.
  * - Owners take turns, and an owner's requests keep their order until one of them stalls.
  * - Requests that wait behind their owner's stalls are evicted together, so that the delay does not depend on
  *   the number of stalls. That is a guess, and so it never hits a request that would be lost unnoticed.
@@ -109,7 +111,7 @@ export class Overdraft {
 
   #hasRoomFor({ arrivingBytes, heldBytes }: Usage): boolean {
     return (
-      arrivingBytes < this.#limit.arrivingBytes - this.#total.arrivingBytes &&
+      (arrivingBytes === 0 || arrivingBytes < this.#limit.arrivingBytes - this.#total.arrivingBytes) &&
       heldBytes < this.#limit.heldBytes - this.#total.heldBytes
     )
   }
