@@ -669,6 +669,16 @@ describe('under memory pressure', () => {
     expect(desk.begun).toEqual([1])
   })
 
+  test('a request that has arrived with an overdraft is not parked behind unread responses', () => {
+    memory = new RequestMemory(40_000)
+    const sender = open()
+    const frame = produce(1, 90_000)
+    send(sender, frame.subarray(0, -1))
+    sender.peer.pendingBytes = 100 << 20
+    send(sender, Buffer.concat([frame.subarray(-1), produce(2)]))
+    expect(desk.begun).toEqual([1])
+  })
+
   test('tiny requests that wait do not keep a slab each', () => {
     desk.isOpen = false
     const traffic = Buffer.alloc(200_000)

@@ -439,8 +439,10 @@ export class ClientConnection implements Session, WatchedConnection {
   }
 
   #mayStart(slot: Slot): boolean {
-    if (this.#suspensions > 0 || this.#mute.isOn || !this.#responses.hasRoom) return false
-    if (this.#started === 0) return true
+    if (this.#suspensions > 0 || this.#mute.isOn) return false
+    // A client could otherwise keep an overdraft for as long as it reads its responses slowly.
+    if (this.#started === 0) return this.#responses.hasRoom || this.#requests.hasCompleteOverdraft
+    if (!this.#responses.hasRoom) return false
     if (this.#started >= IN_FLIGHT_MIN && this.#slots[this.#started - IN_FLIGHT_MIN]!.isExpensive)
       return false
     return slot.handler?.overlaps === true && this.#slots[this.#started - 1]!.handler === slot.handler

@@ -182,6 +182,11 @@ export class ConnectionRequests {
     return this.#claim?.state === 'arriving'
   }
 
+  /** Whether the first request of the queue has arrived with an overdraft, and still holds it. */
+  get hasCompleteOverdraft(): boolean {
+    return this.#completeClaim !== undefined
+  }
+
   /** Whether other requests wait for the overdraft that the unfinished one has. */
   get holdsUpOthers(): boolean {
     return this.#claim !== undefined && this.holdsScarceMemory && this.#overdraft.holdsUpOthers(this.#claim)
