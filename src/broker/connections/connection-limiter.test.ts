@@ -33,14 +33,14 @@ function fillPort(limiter: ConnectionLimiter, port: string): number {
 }
 
 describe('with TLS', () => {
-  test('the default number of connections fits into half of the memory', () => {
-    expect([1, 4].map(gibibytes => fillListeners(limiterWith(gibibytes)))).toEqual([2_622, 10_000])
+  test('the default number of connections depends on the memory', () => {
+    expect([0.25, 1, 8].map(gibibytes => fillListeners(limiterWith(gibibytes)))).toEqual([300, 1_967, 10_000])
   })
 
   test("a service leaves memory for other services and for Kafka's clients", () => {
     const limiter = limiterWith(1)
     expect([fillPort(limiter, 'events'), fillPort(limiter, 'kv'), fillListeners(limiter)]).toEqual([
-      1_415, 142, 1_065,
+      1_062, 106, 799,
     ])
   })
 

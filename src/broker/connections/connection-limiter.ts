@@ -32,7 +32,10 @@ export interface ConnectionLimiterOptions {
  * can refuse such a read, so only the number of connections bounds this memory.
  */
 const TLS_CONNECTION_BYTES = 200 << 10
+/** The share of the memory beyond `BROKER_BYTES`, which the broker and the requests of one user need. */
 const TLS_MEMORY_SHARE = 0.5
+const BROKER_BYTES = 256 << 20
+const TLS_CONNECTIONS_MIN = 300
 
 type NewConnection = Pick<Connection, 'remote' | 'descriptor'>
 
@@ -170,7 +173,8 @@ export class ConnectionLimiter {
     const wanted = this.#settings.value('max.connections')
     // An operator who changes the setting overrules the estimate.
     if (wanted !== this.#options.settings.value('max.connections')) return wanted + streams
-    const fitting = (TLS_MEMORY_SHARE * this.#options.tlsMemoryBytes()) / TLS_CONNECTION_BYTES
+    const tlsBytes = TLS_MEMORY_SHARE * (this.#options.tlsMemoryBytes() - BROKER_BYTES)
+    const fitting = Math.max(TLS_CONNECTIONS_MIN, tlsBytes / TLS_CONNECTION_BYTES)
     const room =
       counts === this.#kafka
         ? fitting - this.#toServices
