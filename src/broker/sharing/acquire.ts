@@ -225,9 +225,10 @@ export class Acquisition {
     }
   }
 
-  /** A session may move to another connection, and so outlive the one that has sent this request. */
+  /** Whether nobody would get the records. The session may outlive the client of this request. */
   get #isOver(): boolean {
-    return this.#session.isOver || this.#context.session.isClosed
+    const { isClosed, isDisconnected = false } = this.#context.session
+    return this.#session.isOver || isClosed || isDisconnected
   }
 
   /** Returns whether the response refers to the slice. */
