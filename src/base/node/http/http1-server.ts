@@ -128,6 +128,7 @@ export class Http1Server {
   accept(socket: Socket): void {
     if (this.#pieces.isFlooded)
       return void this.#pieces.later(
+        'connections',
         () => socket.destroyed || runGuarded(() => this.accept(socket), faultHandlerOf(socket)),
       )
     const address = socket.remoteAddress
@@ -141,7 +142,7 @@ export class Http1Server {
     })
     this.#server ??= this.#open()
     this.#server.emit('connection', socket)
-    this.#paddings.set(socket, new PaddingLimit(socket))
+    this.#paddings.set(socket, new PaddingLimit(socket, this.#pieces))
     socket.resume()
   }
 

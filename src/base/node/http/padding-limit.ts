@@ -7,10 +7,13 @@
  */
 import type { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
+import type { TinyPieces } from './tiny-pieces.ts'
 
 /** More than one read of a socket, and the headers and trailers of a request. */
 const PADDING_BYTES_MAX = 112 << 10
 const CHUNK_FRAME_BYTES = 256
+/** Beyond this, padding counts as pieces: hundreds of connections could send their limit in one turn. */
+const UNCOUNTED_BYTES_MAX = 16 << 10
 
 interface Parser {
   readonly constructor: { readonly kOnExecute?: number }
@@ -22,14 +25,16 @@ export class PaddingLimit {
   #bytes = 0
 
   /** The socket must have its parser. Does nothing in a runtime with another parser than Node's. */
-  constructor(socket: Socket & { parser?: Parser }) {
+  constructor(socket: Socket & { parser?: Parser }, pieces: TinyPieces) {
     const { parser } = socket
     const slot = parser?.constructor.kOnExecute ?? -1
     const afterRead = parser?.[slot]
     if (!afterRead) return
     parser[slot] = parsed => {
       afterRead(parsed)
-      if (typeof parsed === 'number') this.#bytes += parsed
+      if (typeof parsed !== 'number') return
+      this.#bytes += parsed
+      if (this.#bytes > UNCOUNTED_BYTES_MAX) pieces.note(parsed / CHUNK_FRAME_BYTES)
       if (this.#bytes > PADDING_BYTES_MAX) socket.destroy()
     }
   }

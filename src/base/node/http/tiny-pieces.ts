@@ -18,6 +18,7 @@ export class TinyPieces {
   readonly #clock: Clock
   readonly #sockets: () => Socket[]
   readonly #turns = new Semaphore(1)
+  readonly #lines = { bodies: new Semaphore(1), connections: new Semaphore(1) }
   #count = 0
 
   constructor(clock: Clock, sockets: () => Socket[]) {
@@ -30,15 +31,20 @@ export class TinyPieces {
     return this.#count >= PIECES_MAX.ofAll
   }
 
-  /** Runs some work in a later turn, which it shares with no other that waits here. */
-  later(work: () => void): void {
-    void this.#turns.run(() => nextTurn(this.#clock).then(work))
+  /**
+   * Runs some work in a later turn, which it shares with no other that waits here. The two lines alternate,
+   * so a new connection does not wait for hundreds of bodies.
+   */
+  later(line: 'bodies' | 'connections', work: () => void): void {
+    void this.#lines[line].run(() => this.#turns.run(() => nextTurn(this.#clock).then(work)))
   }
 
-  /** Counts a piece of this turn. */
-  note(): void {
-    if (this.#count++ === 0) this.#clock.soon(() => (this.#count = 0))
-    if (this.#count !== PIECES_MAX.ofAll) return
+  /** Counts pieces of this turn. */
+  note(count = 1): void {
+    if (this.#count === 0) this.#clock.soon(() => (this.#count = 0))
+    const wasFlooded = this.isFlooded
+    this.#count += count
+    if (wasFlooded || !this.isFlooded) return
     const flowing = this.#sockets().filter(socket => !socket.isPaused())
     for (const socket of flowing) socket.pause()
     this.#clock.soon(() => {
@@ -78,7 +84,7 @@ export class TinyPieces {
       if (isWaiting) return
       if (!mustWait) return read.call(request, size)
       isWaiting = true
-      this.later(() => {
+      this.later('bodies', () => {
         isWaiting = false
         read.call(request, size)
       })
