@@ -225,7 +225,7 @@ export class KvStore {
     const request = completeMessage(RangeRequest, wanted)
     checkRange(request)
     if (reading?.level === 'log') return this.serveOperation('range', request, call)
-    return this.limiter.run(0, async () => {
+    const read = async () => {
       const wanted = reading ?? { level: request.serializable ? 'local' : 'index' }
       if (!this.routing.isSplit) await this.region.whenReadable(wanted)
       await this.region.machine.readScheduler.begin()
@@ -241,7 +241,8 @@ export class KvStore {
         await this.region.machine.writing
       }
       return this.#routed.range(request, wanted, call.headerOf, meter)
-    })
+    }
+    return this.limiter.run(0, read, call.owner)
   }
 
   async put(wanted: Partial<PutRequest>, session?: Session): Promise<EncodableMessage<typeof PutResponse>> {

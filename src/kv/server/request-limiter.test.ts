@@ -33,6 +33,15 @@ test('the waiting writes of one user leave places for the requests of others', a
   await expect(store.transact(txn)).resolves.toMatchObject({ succeeded: true })
 })
 
+test('the waiting reads of one user leave places for the requests of others', async () => {
+  const { store, region } = await MemoryStore.open({ limits: { requests: 20 } })
+  region.whenReadable = () => new Promise(() => {})
+  const call = { owner: 'ann', headerOf: (revision: number) => ({ revision }) }
+  for (let count = 0; count < 20; count++)
+    store.serveRange({ key: Buffer.of(1) }, undefined, call).catch(() => {})
+  await expect(store.transact(txn)).resolves.toMatchObject({ succeeded: true })
+})
+
 test('the leases of one user cannot fill a small quota', async () => {
   const { store } = await MemoryStore.open({ limits: { quota: 10_000 } })
   const grantMany = async () => {

@@ -127,7 +127,7 @@ export class RequestLimiter {
     const { limits } = this.#options
     if (!this.#requests.allows(owner, 1, limits.max.requests)) limits.refuse('requests', 'TOO_MANY_REQUESTS')
     this.#requests.add(owner, 1)
-    const own = owner ? this.#memoryOf(owner) : undefined
+    const own = owner && bytes > 0 ? this.#memoryOf(owner) : undefined
     if (own) await own.acquire(bytes)
     const waiting = bytes > 0 ? this.#memory.acquire(bytes) : undefined
     try {

@@ -45,12 +45,17 @@ export function kvMethods(node: StoreNode, authorizer: KvAuthorizer): EtcdMethod
 
   return {
     Range: unary(RangeRequest, RangeResponse, async (request, headers, caller) =>
-      store.serveRange(request, readingOf(headers, request.serializable), { caller, headerOf: header }),
+      store.serveRange(request, readingOf(headers, request.serializable), {
+        owner: authorizer.isOpenTo(headers) ? undefined : await authorizer.keyOwnerOf(headers),
+        caller,
+        headerOf: header,
+      }),
     ),
     RangeStream: serverStreaming(RangeRequest, RangeStreamResponse, async (request, stream) => {
       checkStreamedRange(request)
       const reading = readingOf(stream.headers, request.serializable)
       const response = await store.serveRange(request, reading, {
+        owner: await authorizer.keyOwnerOf(stream.headers),
         caller: callerOf(stream),
         headerOf: header,
       })
