@@ -3,6 +3,7 @@ import { QueueScene } from '../../../test/support/queue-scene.ts'
 import { alterQuotas } from '../../client/admin/quotas.ts'
 import { trimPartitions } from '../../client/topics.ts'
 import { CreateAcls } from '../../protocol/messages/create-acls.ts'
+import { Produce } from '../../protocol/messages/produce.ts'
 import { Operation, PatternType, Permission, ResourceType } from '../../security/acl.ts'
 
 test('an append wakes as many waiting fetches as it has work for, in the order of their arrival', () =>
@@ -47,6 +48,20 @@ test('a closed connection releases its records at once, and its waiting fetch ac
     await scene.cluster.pause(100)
     await scene.produce(1)
     expect(await b.fetch()).toBe('0#2 1')
+  }))
+
+test('a fetch whose client has left acquires nothing, although a Produce request keeps its session', () =>
+  QueueScene.play({}, async scene => {
+    const [a, b] = [await scene.worker('a'), await scene.worker('b')]
+    await a.fetch()
+    a.fetch(1, 20_000).catch(() => {})
+    a.connection.request(Produce, { acks: 1, timeoutMs: 0, topicData: [] }).catch(() => {})
+    await scene.cluster.pause(100)
+    a.connection.close()
+    await scene.cluster.pause(100)
+    await scene.produce(1)
+    await scene.cluster.pause(100)
+    expect(await b.fetch(1, 1_000)).toBe('0')
   }))
 
 test('a closed connection also releases the records of a partition that its session has forgotten', () =>
