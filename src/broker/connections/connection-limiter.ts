@@ -3,7 +3,7 @@
  *
  * Invariant: no service can use up what Kafka's clients need. The limits on connections apply to Kafka's
  * listeners together, and to the port of each service separately. File descriptors belong to the whole
- * process, so services get only a share of them; see `descriptors`. So does the memory for TLS.
+ * process, so services get only a share of them; see `descriptors`. The same holds for TLS memory.
  *
  * The limits for each address and for new connections do not apply to loopback addresses. But
  * `max.connections.per.ip.overrides` can limit the number of connections from a loopback address.
@@ -23,7 +23,7 @@ export interface ConnectionLimiterOptions {
   logger: Logger
   limitHits: LimitHits
   descriptors: Descriptors
-  /** Returns the memory of the process if it must bound the default of `max.connections`, or else Infinity. */
+  /** Returns the memory of the process if it must bound the default of `max.connections`, or Infinity. */
   tlsMemoryBytes: () => number
 }
 

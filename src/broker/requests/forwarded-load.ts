@@ -5,7 +5,7 @@
  * Invariants:
  * - Nothing waits here, because a request must not begin after its sender has given up. The sender of a
  *   refused request tries again.
- * - No flow is kept out. Each keeps a share that shrinks with their number. A flood retries most often, and so
+ * - No flow is kept out. Each keeps a share that shrinks with their number. A flood retries most often, and
  *   takes all other room that becomes free. So the flows that were refused take turns at one extra place.
  */
 import type { Clock } from '../../base/clock.ts'
