@@ -44,6 +44,8 @@ export const STORAGE_VERSION = '3.7.0'
 const PART_BYTES = 64 << 20
 /** Number of changes between two pauses. */
 const CHUNK = 256
+/** Large values end a chunk earlier. */
+const CHUNK_BYTES = 512 << 10
 
 export class SnapshotWriter {
   readonly #source: SnapshotSource
@@ -109,8 +111,9 @@ export class SnapshotWriter {
       }
       await pause()
     }
-    for (let at = 0; at < count; at += CHUNK) {
-      yield starts.slice(at, Math.min(at + CHUNK, count)).map((start, index) => {
+    for (let at = 0, end = 0; at < count; at = end) {
+      while (end < Math.min(at + CHUNK, count) && starts[end]! - starts[at]! < CHUNK_BYTES) end++
+      yield starts.slice(at, end).map((start, index) => {
         const valueAt = start + this.#order.sizeAt(from + at + index).keyBytes
         return { key: bytes.subarray(start, valueAt), value: bytes.subarray(valueAt, starts[at + index + 1]) }
       })

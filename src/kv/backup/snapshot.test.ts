@@ -192,3 +192,20 @@ test('tells a wrong checksum from a missing one', async () => {
   await file.write(await file.size(), [Buffer.alloc(32)])
   await expect(verifyChecksum(file)).rejects.toThrow('checksum is wrong')
 })
+
+test.each([10, 40])('a snapshot of %i large values lets others run after about a megabyte', async count => {
+  const { machine, put } = await openStore()
+  for (let index = 0; index < count; index++) await put(`key ${index}`, 'v'.repeat(300_000))
+  await machine.atOnce(async (engine, state) => {
+    let turnBytes = 0
+    const pause = async () => {
+      turnBytes = 0
+    }
+    const changes = () => keptChanges(engine, state)
+    const writer = await SnapshotWriter.open({ ...state, changes, term: 1, leases: [], pause })
+    for await (const { length } of writer.write()) {
+      turnBytes += length
+      expect(turnBytes).toBeLessThan(1 << 20)
+    }
+  })
+})
