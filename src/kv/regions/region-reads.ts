@@ -22,8 +22,11 @@ import type { Region } from '../region/region.ts'
 import type { Page, Read } from './messages.ts'
 
 type NewPage = EncodableMessage<typeof Page>
+type SizedPage = NewPage & { readonly bytes?: number }
 
 const PAGE_BYTES = 256 << 10
+/** The price of beginning a read covers smaller pages. */
+const LARGE_PAGE_BYTES = 32 << 10
 const NOTHING = Buffer.alloc(0)
 
 export async function readPage(region: Region, read: Read, generation: number): Promise<NewPage> {
@@ -41,14 +44,24 @@ export async function readPage(region: Region, read: Read, generation: number): 
       const state = await machine.stateOf(snapshot)
       if (state.shard?.generation !== generation) throw new KvError('WRONG_REGION')
       requireOwned(state.shard, [span])
-      if (isFree(state.shard)) return await readFrom(machine, snapshot, state, read, span)
+      if (!isFree(state.shard)) continue
+      const { bytes = 0, ...page } = await readFrom(machine, snapshot, state, read, span)
+      // Pages that have waited for the disk become ready together, and each is encoded and decoded.
+      if (bytes >= LARGE_PAGE_BYTES) await machine.readScheduler.encode(bytes)
+      return page
     } finally {
       snapshot.release()
     }
   }
 }
 
-async function readFrom(machine: Machine, snapshot: MachineSnapshot, state: State, read: Read, span: Span) {
+async function readFrom(
+  machine: Machine,
+  snapshot: MachineSnapshot,
+  state: State,
+  read: Read,
+  span: Span,
+): Promise<SizedPage> {
   const { ownChanges, changes, lease } = read
   if (changes) return readChanges(new History(snapshot, state), state, read, span)
   if (lease) {
@@ -69,7 +82,7 @@ async function readFrom(machine: Machine, snapshot: MachineSnapshot, state: Stat
 }
 
 /** Returns the versions of the first `count` keys. */
-async function readKeys(view: View, keys: readonly Buffer[]): Promise<NewPage> {
+async function readKeys(view: View, keys: readonly Buffer[]): Promise<SizedPage> {
   const versions: Version[] = []
   let [count, bytes] = [0, 0]
   while (count < keys.length && bytes < PAGE_BYTES) {
@@ -77,25 +90,29 @@ async function readKeys(view: View, keys: readonly Buffer[]): Promise<NewPage> {
     if (version) versions.push(version)
     bytes += version ? sizeOf(version) : 0
   }
-  return { versions, count }
+  return { bytes, versions, count }
 }
 
-async function readVersions(view: View, span: Span, wanted: NonNullable<Read['versions']>): Promise<NewPage> {
+async function readVersions(
+  view: View,
+  span: Span,
+  wanted: NonNullable<Read['versions']>,
+): Promise<SizedPage> {
   const { isReverse: reverse, expected, keysOnly } = wanted
   const versions: Version[] = []
   let bytes = 0
   for await (const chunk of view.scan(span, { reverse, ...(expected > 0 && { expected }) })) {
     for (const version of chunk) {
-      if (bytes >= PAGE_BYTES) return { versions, hasMore: true }
+      if (bytes >= PAGE_BYTES) return { bytes, versions, hasMore: true }
       versions.push(keysOnly ? { ...version, value: NOTHING } : version)
       bytes += sizeOf(versions.at(-1)!)
     }
-    if (expected > 0 && versions.length >= expected) return { versions, hasMore: true }
+    if (expected > 0 && versions.length >= expected) return { bytes, versions, hasMore: true }
   }
-  return { versions }
+  return { bytes, versions }
 }
 
-async function readChanges(history: History, state: State, read: Read, span: Span): Promise<NewPage> {
+async function readChanges(history: History, state: State, read: Read, span: Span): Promise<SizedPage> {
   const from = read.changes!
   // A compaction takes nothing from a reader who has the last change of a quiet region.
   if (from.modRevision > state.shard!.changedRevision) return {}
@@ -105,11 +122,11 @@ async function readChanges(history: History, state: State, read: Read, span: Spa
   for await (const listed of history.changes(from, read.revision)) {
     for (const change of listed) {
       if (!isIn(change.key, span)) continue
-      if (bytes >= PAGE_BYTES) return { changes, hasMore: true }
+      if (bytes >= PAGE_BYTES) return { bytes, changes, hasMore: true }
       const event = await history.eventOf(change, from.hasPrevious)
       changes.push({ ...event, change: change.change })
       bytes += sizeOfEvent(event)
     }
   }
-  return { changes }
+  return { bytes, changes }
 }
