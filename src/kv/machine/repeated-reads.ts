@@ -5,6 +5,7 @@
  * - Ranges that do not overlap are never refused, and neither is a single range, whatever their size.
  * - Only the response is refused. The command has been applied, as when etcd cannot send a response.
  */
+import type { RpcCaller } from '../../base/rpc.ts'
 import { KvError } from '../errors.ts'
 import { type Span, spanOf } from '../mvcc/keys.ts'
 import { type RangeSource, sizeOf } from '../mvcc/range.ts'
@@ -26,22 +27,25 @@ export type ReadMeter = (bytes: number) => void
 export class RepeatedReads {
   readonly reads: readonly DeferredRead[]
   readonly #bytesByOperation: Map<number, number>
+  readonly #caller: RpcCaller | undefined
   #totalBytes = 0
   #largestBytes = 0
 
-  constructor(all: readonly DeferredRead[]) {
+  constructor(all: readonly DeferredRead[], caller?: RpcCaller) {
+    this.#caller = caller
     const repeated = repeatedAmong(all)
     this.reads = repeated.length < 2 ? [] : repeated
     this.#bytesByOperation = new Map(this.reads.map(({ operation }) => [operation, 0]))
   }
 
-  /** The meter throws as soon as all but the largest of the repeated reads exceed the budget. */
+  /** The meter throws if all but the largest of the repeated reads exceed the budget, or the client goes. */
   meterOf({ operation }: DeferredRead): ReadMeter | undefined {
     const earlierBytes = this.#bytesByOperation.get(operation)
     if (earlierBytes === undefined) return undefined
     this.#totalBytes -= earlierBytes
     this.#bytesByOperation.set(operation, 0)
     return bytes => {
+      if (this.#caller?.hasGone) throw new KvError('TIMED_OUT')
       const ownBytes = this.#bytesByOperation.get(operation)! + bytes
       this.#bytesByOperation.set(operation, ownBytes)
       this.#totalBytes += bytes

@@ -6,6 +6,7 @@
  * client takes no memory.
  */
 import { isPromise } from '../../base/built-ins.ts'
+import type { RpcCaller } from '../../base/rpc.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import {
   decodeStored,
@@ -69,13 +70,17 @@ const SORTS = 2
 /** Completes the outcomes of commands. A subclass knows where their deferred reads are. */
 export abstract class OutcomeResponder {
   /** Returns the response to a transaction, and takes over the snapshot of its outcome. */
-  async txn(outcome: Outcome, headerOf: HeaderOf): Promise<AnyMessage<typeof TxnResponse>> {
+  async txn(
+    outcome: Outcome,
+    headerOf: HeaderOf,
+    caller?: RpcCaller,
+  ): Promise<AnyMessage<typeof TxnResponse>> {
     const { reads, revision } = outcome
     const txn = { ...outcome.txn, header: headerOf(revision) }
     if (reads.length === 0) return txn
     // A streamed response may wait long for its client. Encoded, it takes no more memory than the request.
     const encoded = encodeMessage(Incomplete, { txn, reads })
-    let repeated: RepeatedReads | undefined = new RepeatedReads(reads)
+    let repeated: RepeatedReads | undefined = new RepeatedReads(reads, caller)
     let readDeferred!: ReadDeferred
     const response = await this.complete(TxnResponse, outcome, read => {
       readDeferred = deferred => read(deferred.range!, deferred.changes, repeated?.meterOf(deferred))

@@ -6,7 +6,8 @@
  */
 import { beforeAll, expect, test } from 'vitest'
 import { allOf, keyOf, MemoryStore } from '../../../test/support/memory-store.ts'
-import { CompareTarget, SortOrder, SortTarget } from '../messages.ts'
+import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'
+import { CompareTarget, RangeRequest, RequestOp, SortOrder, SortTarget } from '../messages.ts'
 
 const SIZES = [640, 5_120]
 const value = Buffer.from('value')
@@ -98,4 +99,23 @@ test.each(Object.entries(constant))(
 
 test.each(Object.entries(linear))('%s costs about eight times as much there', async (_, run) => {
   expect(await growthOf(run)).toBeLessThan(12)
+})
+
+test('the repeated reads of a transaction end when its client has gone', async () => {
+  const one = await MemoryStore.open()
+  await one.fill(2_000, { value: Buffer.alloc(200) })
+  const success = Array(16).fill(
+    completeMessage(RequestOp, { range: completeMessage(RangeRequest, allOf()) }),
+  )
+  const readsOf = async (leaves: boolean) => {
+    const caller = { hasGone: false, timeoutMs: undefined }
+    // The header is the first thing that a response needs.
+    const headerOf = (revision: number) => {
+      caller.hasGone = leaves
+      return { revision }
+    }
+    const serve = () => one.store.serveTxn({ compare: [], success, failure: [] }, { caller, headerOf })
+    return (await one.costOf(() => serve().catch(() => {}))).reads
+  }
+  expect(await readsOf(true)).toBeLessThan((await readsOf(false)) / 10)
 })

@@ -285,7 +285,7 @@ export class KvStore {
 
   async serveTxn(txn: TxnRequest, call: Call): Promise<AnyMessage<typeof TxnResponse>> {
     checkTxn(txn, this.limits)
-    const respond = (outcome: Outcome) => this.#responderOf(outcome).txn(outcome, call.headerOf)
+    const respond = (outcome: Outcome) => this.#responderOf(outcome).txn(outcome, call.headerOf, call.caller)
     return this.limiter.transact(txn, call, respond)
   }
 
