@@ -140,9 +140,13 @@ export function listedChangeOf({ key, value }: Entry): ListedChange {
 /** Returns the version that a put has made, or undefined if it is forgotten. */
 export async function versionAt(engine: EngineReader, put: ListedChange): Promise<Version | undefined> {
   const { key } = put
+  // The history comes first, or a huge latest value would be read again for each small one before it.
+  const replaced = await engine.get(historyKey(key, put))
+  if (replaced) return decodeVersion(key, replaced)
   const stored = await engine.get(latestKey(key))
   const latest = stored && decodeVersion(key, stored)
   if (latest?.modRevision === put.modRevision && latest.change === put.change) return latest
+  // If the engine is no snapshot, the version may have been replaced meanwhile.
   const older = await engine.get(historyKey(key, put))
   return older && decodeVersion(key, older)
 }

@@ -215,6 +215,8 @@ class PastView implements View {
   async get(key: Buffer): Promise<Version | undefined> {
     const latest = await this.#latest.get(key)
     if (latest && this.#shows(latest)) return latest
+    // The caller pays only for the version that it gets.
+    if (entriesOf(latest) > LOOKUP_ENTRIES) await this.#engine.pause?.(entriesOf(latest))
     const [entry] = await firstOf(this.#engine, historyOf(key, this.#last), { limit: 1 })
     return entry && entry.value.length > 0 ? decodeVersion(key, entry.value) : undefined
   }
