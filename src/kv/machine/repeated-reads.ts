@@ -23,29 +23,35 @@ const INDEXED_COUNT_KEYS = 256
 /** Gets the size of what a read visits, whether or not it returns that. It may throw. */
 export type ReadMeter = (bytes: number) => void
 
+/** Returns a meter that also ends the read when its client has gone. */
+export function untilGone(caller: RpcCaller | undefined, meter?: ReadMeter): ReadMeter | undefined {
+  if (!caller) return meter
+  return bytes => {
+    if (caller.hasGone) throw new KvError('TIMED_OUT')
+    meter?.(bytes)
+  }
+}
+
 /** The budget of one response. A read that runs again counts only once. */
 export class RepeatedReads {
   readonly reads: readonly DeferredRead[]
   readonly #bytesByOperation: Map<number, number>
-  readonly #caller: RpcCaller | undefined
   #totalBytes = 0
   #largestBytes = 0
 
-  constructor(all: readonly DeferredRead[], caller?: RpcCaller) {
-    this.#caller = caller
+  constructor(all: readonly DeferredRead[]) {
     const repeated = repeatedAmong(all)
     this.reads = repeated.length < 2 ? [] : repeated
     this.#bytesByOperation = new Map(this.reads.map(({ operation }) => [operation, 0]))
   }
 
-  /** The meter throws if all but the largest of the repeated reads exceed the budget, or the client goes. */
+  /** The meter throws as soon as all but the largest of the repeated reads exceed the budget. */
   meterOf({ operation }: DeferredRead): ReadMeter | undefined {
     const earlierBytes = this.#bytesByOperation.get(operation)
     if (earlierBytes === undefined) return undefined
     this.#totalBytes -= earlierBytes
     this.#bytesByOperation.set(operation, 0)
     return bytes => {
-      if (this.#caller?.hasGone) throw new KvError('TIMED_OUT')
       const ownBytes = this.#bytesByOperation.get(operation)! + bytes
       this.#bytesByOperation.set(operation, ownBytes)
       this.#totalBytes += bytes

@@ -40,7 +40,7 @@ import { type EngineReader, viewAt } from '../mvcc/view.ts'
 import type { Machine, Outcome } from './machine.ts'
 import type { MachineSnapshot } from './machine-snapshot.ts'
 import type { State } from './machine-state.ts'
-import { meteredSource, type ReadMeter, RepeatedReads } from './repeated-reads.ts'
+import { meteredSource, type ReadMeter, RepeatedReads, untilGone } from './repeated-reads.ts'
 import { requireOwned } from './shard-commands.ts'
 
 export type Header = EncodableMessage<typeof ResponseHeader>
@@ -80,10 +80,11 @@ export abstract class OutcomeResponder {
     if (reads.length === 0) return txn
     // A streamed response may wait long for its client. Encoded, it takes no more memory than the request.
     const encoded = encodeMessage(Incomplete, { txn, reads })
-    let repeated: RepeatedReads | undefined = new RepeatedReads(reads, caller)
+    let repeated: RepeatedReads | undefined = new RepeatedReads(reads)
     let readDeferred!: ReadDeferred
     const response = await this.complete(TxnResponse, outcome, read => {
-      readDeferred = deferred => read(deferred.range!, deferred.changes, repeated?.meterOf(deferred))
+      readDeferred = deferred =>
+        read(deferred.range!, deferred.changes, untilGone(caller, repeated?.meterOf(deferred)))
       return completing(encoded, readDeferred)
     })
     if (!(response instanceof StreamedMessage)) return response

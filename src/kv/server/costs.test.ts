@@ -101,7 +101,7 @@ test.each(Object.entries(linear))('%s costs about eight times as much there', as
   expect(await growthOf(run)).toBeLessThan(12)
 })
 
-test('the repeated reads of a transaction end when its client has gone', async () => {
+test('the reads of a transaction end when its client has gone', async () => {
   const one = await MemoryStore.open()
   await one.fill(2_000, { value: Buffer.alloc(200) })
   const success = Array(16).fill(

@@ -7,6 +7,7 @@
  * `range`, `put`, `deleteRange` and `transact` return whole responses. Servers use the methods that begin
  * with `serve`, whose responses may be streamed, and must then be released.
  */
+
 import type { Clock } from '../../base/clock.ts'
 import type { RpcCaller } from '../../base/rpc.ts'
 import { Semaphore } from '../../base/semaphore.ts'
@@ -19,10 +20,11 @@ import {
   message,
 } from '../../protocol/protobuf/protobuf-message.ts'
 import { type AnyMessage, collect, StreamedMessage } from '../../protocol/protobuf/streamed-message.ts'
-import { isKvError, KvError } from '../errors.ts'
+import { isKvError } from '../errors.ts'
 import type { Limits } from '../limits.ts'
 import type { NewCommand } from '../machine/command.ts'
 import type { Outcome } from '../machine/machine.ts'
+import { untilGone } from '../machine/repeated-reads.ts'
 import {
   type HeaderOf,
   type OperationKind,
@@ -229,11 +231,8 @@ export class KvStore {
       const wanted = reading ?? { level: request.serializable ? 'local' : 'index' }
       if (!this.routing.isSplit) await this.region.whenReadable(wanted)
       await this.region.machine.readScheduler.begin()
-      const requireCaller = () => {
-        if (call.caller?.hasGone) throw new KvError('TIMED_OUT')
-      }
-      requireCaller()
-      const meter = call.caller && requireCaller
+      const meter = untilGone(call.caller)
+      meter?.(0)
       try {
         if (!this.routing.isSplit) return await this.#responder.range(request, call.headerOf, 0, meter)
       } catch (error) {
