@@ -655,7 +655,9 @@ export class ClientConnection implements Session, WatchedConnection {
     const mayHaveRecords = this.producesWithoutAcks
       ? unstarted.length > 0 || this.#backlog !== undefined
       : unstarted.some(({ handler }) => handler?.overlaps)
-    if (!mayHaveRecords) this.closed()
+    // A service that has given up on a throttled write must not use up the quota of its user later.
+    const isAbandoned = this.#options.waitMsOf !== undefined && this.#mute.isOn && !this.producesWithoutAcks
+    if (!mayHaveRecords || isAbandoned) this.closed()
   }
 
   /** Releases everything that the connection holds, after the socket has been closed. */
