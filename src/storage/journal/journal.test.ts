@@ -66,6 +66,16 @@ test('a write ends with a whole page, and fills it with zeros', async () => {
   expect(frame.subarray(512)).toEqual(Buffer.alloc(frame.length - 512))
 })
 
+test('synced appends never write on the event loop, where a hanging disk would stop all requests', async () => {
+  const one = await openOneLog({}, { directBytes: 10_000 })
+  await fill(one, 1, 20_000)
+  const { rounds } = one.directory.journal.counters
+  const spies = Array.from(one.disk.openFiles, file => vi.spyOn(file, 'writeNow'))
+  await fill(one, 3, 20_000) // each leaves a mark for the next round, which contains nothing else
+  expect(one.directory.journal.counters.rounds).toBeGreaterThan(rounds)
+  expect(spies.flatMap(({ mock }) => mock.calls)).toHaveLength(0)
+})
+
 test('files are reused many times, and no record is lost', async () => {
   const one = await openOneLog()
   const keys = await fill(one, 60, 60_000) // writes more than three times the total size of the files

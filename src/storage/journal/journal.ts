@@ -377,7 +377,8 @@ export class Journal {
     this.counters.rounds++
     this.counters.bytes += frameBytes
     const finish = () => this.#finishRound(round, ref, frame, places, sequence)
-    if (!round.sync && frameBytes <= WRITE_NOW_BYTES && this.#files.mayWriteNow) {
+    // Nobody waits for a frame that contains only marks, so it is not worth the risk of a disk that hangs.
+    if (!round.sync && round.flights.length > 0 && frameBytes <= WRITE_NOW_BYTES && this.#files.mayWriteNow) {
       try {
         this.#files.writeUnsyncedNow(position, frame)
       } catch (error) {
