@@ -180,8 +180,10 @@ export class Http1Server {
     const start = (request: IncomingMessage, response: ServerResponse, isAsking: boolean) => {
       const { socket } = request
       if (this.#lastRequests.get(socket)?.isAnswered === false) return void this.#pieces.disconnect(socket)
-      if ('transfer-encoding' in request.headers) this.#pieces.watch(request)
-      this.#paddings.get(socket)?.expect(request)
+      const padding = this.#paddings.get(socket)
+      padding?.expect(request)
+      if ('transfer-encoding' in request.headers)
+        this.#pieces.watch(request, chunk => padding?.noteChunk(chunk))
       const last = { url: request.url ?? '', isAnswered: false }
       this.#lastRequests.set(socket, last)
       response.once('finish', () => {

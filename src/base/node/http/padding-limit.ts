@@ -42,12 +42,10 @@ export class PaddingLimit {
   /** Makes room for the body of a new request. */
   expect(request: IncomingMessage): void {
     this.#bytes = -Number(request.headers['content-length'] ?? 0)
-    if (!('transfer-encoding' in request.headers)) return
-    const { push } = request
-    request.push = (chunk: Buffer | null) => {
-      // The floor keeps a client from saving up room with tiny chunks.
-      if (chunk) this.#bytes = Math.max(this.#bytes - chunk.length - CHUNK_FRAME_BYTES, -PADDING_BYTES_MAX)
-      return push.call(request, chunk)
-    }
+  }
+
+  /** Makes room for a chunk of a body. The floor keeps a client from saving up room with tiny chunks. */
+  noteChunk({ length }: Buffer): void {
+    this.#bytes = Math.max(this.#bytes - length - CHUNK_FRAME_BYTES, -PADDING_BYTES_MAX)
   }
 }

@@ -63,13 +63,14 @@ export class TinyPieces {
   }
 
   /** Counts the chunks of a body. Node pauses the socket if `push` returns false, until `_read`. */
-  watch(request: IncomingMessage): void {
+  watch(request: IncomingMessage, onChunk: (chunk: Buffer) => void): void {
     const { push, _read: read } = request
     let mustWait = false
     // The reader would wake for each piece, which costs three times as much as the parsing.
     const held: Buffer[] = []
     const release = () => held.length > 0 && push.call(request, Buffer.concat(held.splice(0)))
     request.push = (chunk: Buffer | null) => {
+      if (chunk) onChunk(chunk)
       this.note()
       mustWait = this.#count > PIECES_MAX.ofBodies
       if (chunk && mustWait) {
