@@ -186,3 +186,8 @@ export class KvError extends Error {
 export function isKvError(error: unknown, ...names: KvErrorName[]): error is KvError {
   return error instanceof KvError && names.includes(error.error)
 }
+
+/** Throws if the client of a request has gone, so that no more work is done for it. */
+export function requireCaller(caller: { readonly hasGone: boolean } | undefined): void {
+  if (caller?.hasGone) throw new KvError('TIMED_OUT')
+}

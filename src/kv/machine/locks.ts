@@ -6,7 +6,8 @@
  */
 import type { Footprint } from '../mvcc/footprint.ts'
 import type { Span } from '../mvcc/keys.ts'
-import { contains, hullOf, intersect, overlaps, shorten, storedSpan } from '../mvcc/spans.ts'
+import { SpanSet } from '../mvcc/span-set.ts'
+import { contains, hullOf, intersect, shorten, spanFrom, storedSpan } from '../mvcc/spans.ts'
 import type { Lock, Shard } from './shard-messages.ts'
 
 /** The keys that a command needs. */
@@ -34,8 +35,16 @@ export function lockable(spans: readonly Span[]): Lock['writes'] {
   return few.map(span => storedSpan(shorten(span, KEY_BYTES_MAX)))
 }
 
-const meet = (some: readonly Span[], others: readonly Span[]) =>
-  some.some(one => others.some(other => overlaps(one, other)))
+/** A command may have thousands of spans, and a region a thousand locks. So each list is sorted once. */
+const spanSets = new WeakMap<readonly Span[], SpanSet>()
+
+function spanSetOf(spans: readonly Span[]): SpanSet {
+  if (!spanSets.has(spans)) spanSets.set(spans, SpanSet.of(spans.map(span => spanFrom(storedSpan(span)))))
+  return spanSets.get(spans)!
+}
+
+const meet = (held: readonly Span[], wanted: readonly Span[]) =>
+  held.length > 0 && wanted.length > 0 && spanSetOf(wanted).overlaps(spanSetOf(held))
 
 export function conflicts(held: Claim & { readonly leases?: readonly bigint[] }, wanted: Claim): boolean {
   if (wanted.endedLease && held.leases?.includes(wanted.endedLease)) return true
@@ -44,10 +53,10 @@ export function conflicts(held: Claim & { readonly leases?: readonly bigint[] },
   )
 }
 
-/** Returns the age of the oldest lock that is in the way, or undefined if there is none. */
-export function findBlocker(locks: readonly Lock[], wanted: Claim): number | undefined {
-  let oldest: number | undefined
-  for (const lock of locks) if (conflicts(lock, wanted)) oldest = Math.min(oldest ?? Infinity, lock.age)
+/** Returns the oldest lock that is in the way. */
+export function findBlocker(locks: readonly Lock[], wanted: Claim): Lock | undefined {
+  let oldest: Lock | undefined
+  for (const lock of locks) if (lock.age < (oldest?.age ?? Infinity) && conflicts(lock, wanted)) oldest = lock
   return oldest
 }
 

@@ -6,7 +6,7 @@
  * - Only the response is refused. The command has been applied, as when etcd cannot send a response.
  */
 import type { RpcCaller } from '../../base/rpc.ts'
-import { KvError } from '../errors.ts'
+import { KvError, requireCaller } from '../errors.ts'
 import { type Span, spanOf } from '../mvcc/keys.ts'
 import { type RangeSource, sizeOf } from '../mvcc/range.ts'
 import { overlaps } from '../mvcc/spans.ts'
@@ -27,7 +27,7 @@ export type ReadMeter = (bytes: number) => void
 export function untilGone(caller: RpcCaller | undefined, meter?: ReadMeter): ReadMeter | undefined {
   if (!caller) return meter
   return bytes => {
-    if (caller.hasGone) throw new KvError('TIMED_OUT')
+    requireCaller(caller)
     meter?.(bytes)
   }
 }

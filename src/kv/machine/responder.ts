@@ -104,13 +104,14 @@ export abstract class OutcomeResponder {
     kind: Kind,
     outcome: Outcome,
     headerOf: HeaderOf,
+    caller?: RpcCaller,
   ): Promise<OperationResponse<Kind>> {
     const known: object | undefined = outcome.txn!.responses?.[0]?.[kind]
     const response = { ...known, header: headerOf(outcome.revision) }
     if (outcome.reads.length === 0) return response as OperationResponse<Kind>
     const { range, changes } = outcome.reads[0]!
     return this.complete(responseFields[kind], outcome, read =>
-      partsOf(kind, response, () => read(range!, changes)),
+      partsOf(kind, response, () => read(range!, changes, untilGone(caller))),
     )
   }
 

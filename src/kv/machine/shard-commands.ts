@@ -66,7 +66,7 @@ export function findRefusal(txn: TxnRequest, shard: Shard): Effects | undefined 
 }
 
 function lockedOut({ locks }: Shard, claim: Claim): Effects | undefined {
-  const blockerAge = findBlocker(locks, claim)
+  const blockerAge = findBlocker(locks, claim)?.age
   return blockerAge === undefined ? undefined : { error: 'LOCKED', result: { blockerAge } }
 }
 

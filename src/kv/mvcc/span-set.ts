@@ -13,6 +13,22 @@ export class SpanSet {
   /** The beginnings and ends of spans that do not touch each other, in ascending order. */
   readonly #bounds: string[] = []
 
+  static of(spans: readonly Span[]): SpanSet {
+    const set = new SpanSet()
+    for (const span of spans) set.add(...namesOf(span))
+    return set
+  }
+
+  /** Returns whether two sets share a key. Takes a binary search for each span of `other`. */
+  overlaps(other: SpanSet): boolean {
+    const bounds = other.#bounds
+    for (let at = 0; at < bounds.length; at += 2) {
+      const next = partitionPoint(this.#bounds, bound => bound <= bounds[at]!)
+      if (next % 2 === 1 || (this.#bounds[next] ?? NO_END) < bounds[at + 1]!) return true
+    }
+    return false
+  }
+
   has(name: string): boolean {
     return partitionPoint(this.#bounds, bound => bound <= name) % 2 === 1
   }

@@ -4,64 +4,89 @@
  *
  * Wait-die (Rosenkrantz, Stearns and Lewis, 1978) prevents deadlocks. A transaction that holds locks in other
  * regions waits only for younger ones.
+ *
+ * Invariant: a waiter is compared with the others only when it arrives, and when its blocker has gone. Those
+ * of a contended key form a chain, so a released lock wakes one of them.
  */
-import type { Clock } from '../../base/clock.ts'
+import { type Clock, waitAtMost } from '../../base/clock.ts'
+import type { TurnQueue } from '../../base/turn-queue.ts'
 import { type Claim, conflicts, findBlocker } from '../machine/locks.ts'
 import type { Machine } from '../machine/machine.ts'
 
 interface Waiter extends Claim {
   readonly age: number
-  readonly yieldsBelow: number
-  /** Whether its command is on the way into the log. */
-  isAdmitted: boolean
-  readonly wake: (blockerAge: number | undefined) => void
+  readonly left: PromiseWithResolvers<void>
 }
 
 /** Time after which a command goes back to its broker, which knows whether the client still waits. */
 const WAIT_MS = 1_000
 
 export class LockQueue {
-  readonly #machine: Machine
+  readonly #machine: Pick<Machine, 'shard'>
   readonly #clock: Clock
-  /** In the order of their ages. */
-  #waiters: Waiter[] = []
+  readonly #turns: TurnQueue
+  /** In the order of their ages. One whose command is on the way into the log is still here. */
+  readonly #waiters: Waiter[] = []
+  /** The releases for which somebody waits, by the id of the lock. */
+  readonly #releases = new Map<number, PromiseWithResolvers<void>>()
 
-  constructor(machine: Machine, clock: Clock) {
+  constructor(machine: Pick<Machine, 'shard'>, clock: Clock, turns: TurnQueue) {
     this.#machine = machine
     this.#clock = clock
+    this.#turns = turns
   }
 
   /** Calls `run` when nothing is in the way of a claim. Otherwise returns the age of what is. */
   async run<T>(claim: Claim, age: number, yieldsBelow: number, run: () => Promise<T>): Promise<T | number> {
-    const { promise, resolve: wake } = Promise.withResolvers<number | undefined>()
-    const waiter = { ...claim, age, yieldsBelow, isAdmitted: false, wake }
+    const waiter = { ...claim, age, left: Promise.withResolvers<void>() }
     this.#waiters.splice(this.#waiters.findLastIndex(one => one.age <= age) + 1, 0, waiter)
-    const timer = this.#clock.after(WAIT_MS, () => wake(age), 'kv-lock-wait')
-    this.check()
     try {
-      return (await promise) ?? (await run())
+      return (await this.#wait(waiter, yieldsBelow)) ?? (await run())
     } finally {
-      timer.cancel()
-      this.#waiters = this.#waiters.filter(one => one !== waiter)
-      this.check()
+      this.#waiters.splice(this.#waiters.indexOf(waiter), 1)
+      waiter.left.resolve()
     }
   }
 
   /** Returns the age of a waiter that comes before a new transaction. */
-  findOlder(claim: Claim, age: number): number | undefined {
-    return this.#waiters.find(one => one.age < age && conflicts(one, claim))?.age
+  async findOlder(claim: Claim, age: number): Promise<number | undefined> {
+    if (this.#waiters.length > 0) await this.#turns.wait()
+    return this.#predecessorOf(claim, age)?.age
   }
 
-  /** Wakes those whose turn it is, and those that must yield. */
-  check(): void {
-    const locks = this.#machine.shard?.locks ?? []
-    for (const waiter of this.#waiters) {
-      if (waiter.isAdmitted) continue
-      const ages = [findBlocker(locks, waiter), this.findOlder(waiter, waiter.age)]
-      const blockerAge = Math.min(...ages.map(age => age ?? Infinity))
-      waiter.isAdmitted = blockerAge === Infinity
-      if (waiter.isAdmitted) waiter.wake(undefined)
-      else if (blockerAge < waiter.yieldsBelow) waiter.wake(blockerAge)
+  /** Wakes those whose lock is gone. Must be called when the machine has applied commands. */
+  noteProgress(): void {
+    if (this.#releases.size === 0) return
+    const held = new Set(this.#machine.shard?.locks.map(({ id }) => id))
+    for (const [id, release] of this.#releases) {
+      if (held.has(id)) continue
+      this.#releases.delete(id)
+      release.resolve()
     }
+  }
+
+  /** Resolves with undefined when it is the waiter's turn, and otherwise with the age of its blocker. */
+  async #wait(waiter: Waiter, yieldsBelow: number): Promise<number | undefined> {
+    const endMs = this.#clock.mono() + WAIT_MS
+    do {
+      await this.#turns.wait()
+      const blocker =
+        this.#predecessorOf(waiter, waiter.age) ?? findBlocker(this.#machine.shard?.locks ?? [], waiter)
+      if (!blocker || blocker.age < yieldsBelow) return blocker?.age
+      const gone = 'left' in blocker ? blocker.left : this.#releaseOf(blocker.id)
+      const leftMs = Math.max(0, Math.ceil(endMs - this.#clock.mono()))
+      await waitAtMost(this.#clock, leftMs, gone.promise, 'kv-lock-wait')
+    } while (this.#clock.mono() < endMs)
+    return waiter.age
+  }
+
+  #predecessorOf(claim: Claim, age: number): Waiter | undefined {
+    return this.#waiters.findLast(one => one.age < age && conflicts(one, claim))
+  }
+
+  #releaseOf(id: number): PromiseWithResolvers<void> {
+    const release = this.#releases.get(id) ?? Promise.withResolvers<void>()
+    this.#releases.set(id, release)
+    return release
   }
 }

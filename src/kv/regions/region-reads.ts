@@ -17,7 +17,7 @@ import type { Shard } from '../machine/shard-messages.ts'
 import { isIn, type Span, spanOf } from '../mvcc/keys.ts'
 import { sizeOf } from '../mvcc/range.ts'
 import { spanFrom } from '../mvcc/spans.ts'
-import { type Version, type View, viewAt } from '../mvcc/view.ts'
+import { entriesOf, type Version, type View, viewAt } from '../mvcc/view.ts'
 import type { Region } from '../region/region.ts'
 import type { Page, Read } from './messages.ts'
 
@@ -27,6 +27,8 @@ type SizedPage = NewPage & { readonly bytes?: number }
 const PAGE_BYTES = 256 << 10
 /** The price of beginning a read covers smaller pages. */
 const LARGE_PAGE_BYTES = 32 << 10
+/** Keys that do not exist fill no page, so lookups pause by their number. */
+const PAUSE_KEYS = 64
 const NOTHING = Buffer.alloc(0)
 
 export async function readPage(region: Region, read: Read, generation: number): Promise<NewPage> {
@@ -71,7 +73,7 @@ async function readFrom(
   // The region has no change between its last stamp and a later revision.
   const revision = Math.min(read.revision, state.revision)
   const view = viewAt(revision, snapshot, state, ownChanges)
-  if (read.keys.length > 0) return readKeys(view, read.keys)
+  if (read.keys.length > 0) return readKeys(view, read.keys, snapshot)
   if (!read.count) return readVersions(view, span, read.versions!)
   const { counter } = machine
   return {
@@ -82,13 +84,14 @@ async function readFrom(
 }
 
 /** Returns the versions of the first `count` keys. */
-async function readKeys(view: View, keys: readonly Buffer[]): Promise<SizedPage> {
+async function readKeys(view: View, keys: readonly Buffer[], snapshot: MachineSnapshot): Promise<SizedPage> {
   const versions: Version[] = []
   let [count, bytes] = [0, 0]
   while (count < keys.length && bytes < PAGE_BYTES) {
     const version = await view.get(keys[count++]!)
     if (version) versions.push(version)
     bytes += version ? sizeOf(version) : 0
+    if (count % PAUSE_KEYS === 0) await snapshot.pause(PAUSE_KEYS * entriesOf(undefined))
   }
   return { bytes, versions, count }
 }

@@ -15,6 +15,7 @@ import {
 import { KvError } from '../errors.ts'
 import { decodeCommand } from '../machine/command.ts'
 import { chargeOfTxn, costOf, countsOf } from '../machine/cost.ts'
+import { type Claim, lockable } from '../machine/locks.ts'
 import { ROOT } from '../machine/region-map.ts'
 import { requireOwned } from '../machine/shard-commands.ts'
 import type { Lock } from '../machine/shard-messages.ts'
@@ -62,6 +63,8 @@ export interface RegionServerOptions {
 
 type NewResult = EncodableMessage<typeof Result>
 
+/** A request of this size may contain hundreds of operations, so it is decoded in its turn. */
+const LARGE_REQUEST_BYTES = 1 << 10
 /** Time between two looks at the locks. */
 const SETTLE_MS = 100
 /** Time after which a poll is answered although nothing has changed. */
@@ -93,7 +96,7 @@ export class RegionServer {
     const take = (count: number, term: number) =>
       id === ROOT ? this.#oracle.allocate(count, 0, term) : commits.router.take(count, machine.revision)
     this.#stamper = new Stamper({ region, leadership, clock, take })
-    this.#queue = new LockQueue(machine, clock)
+    this.#queue = new LockQueue(machine, clock, commits.router.turns)
     this.#meter = new RegionMeter(region, clock, random)
     if (options.reports || id !== ROOT || machine.shard) this.#watchMeter()
     const onProgress = () => this.#progress()
@@ -120,6 +123,7 @@ export class RegionServer {
   }
 
   async serve(encoded: Buffer): Promise<Buffer> {
+    if (encoded.length >= LARGE_REQUEST_BYTES) await this.#options.commits.router.turns.wait()
     const response = await this.#serve(decodeStored(Request, encoded)).catch(errorOf)
     return encodeMessage(Response, response)
   }
@@ -151,7 +155,8 @@ export class RegionServer {
         if (!release) throw new KvError('NO_SPACE')
       }
       if (cost > 0 && !this.#options.hasRoom(cost)) throw new KvError('NO_SPACE')
-      const blockerAge = prepare && !isAdmitted && this.#queue.findOlder(prepare.lock!, prepare.lock!.age)
+      const blockerAge =
+        prepare && !isAdmitted && (await this.#queue.findOlder(prepare.lock!, prepare.lock!.age))
       if (blockerAge) return { error: 'LOCKED', result: { blockerAge } }
       const { refusal, ...outcome } = await this.#stamper.submit(encoded)
       return { ...outcome, error: refusal }
@@ -167,9 +172,9 @@ export class RegionServer {
     age,
     yieldsBelow,
   }: NonNullable<Request['patient']>): Promise<NewResult> {
-    const { txn, prepare } = decodeCommand(command)
-    const claim = txn ? footprintOf(txn) : { ...prepare!.lock!, endedLease: prepare!.endedLease }
-    const result = await this.#queue.run(claim, age, yieldsBelow, () => this.#propose(command, true))
+    const result = await this.#queue.run(claimOf(command), age, yieldsBelow, () =>
+      this.#propose(command, true),
+    )
     return typeof result === 'number' ? { error: 'LOCKED', result: { blockerAge: result } } : result
   }
 
@@ -231,7 +236,7 @@ export class RegionServer {
     this.#planReport()
     if (!shard) return
     this.#watchMeter()
-    this.#queue.check()
+    this.#queue.noteProgress()
     for (const check of this.#polls) check()
     if (shard.locks.length > 0 && !this.#isClosed)
       this.#settleTimer ??= this.#options.clock.after(SETTLE_MS, () => this.#settleOld(), 'kv-settle')
@@ -287,6 +292,14 @@ export class RegionServer {
     this.#reportTimer?.cancel()
     for (const check of this.#polls) check()
   }
+}
+
+/** Returns what a waiting command needs, in the compact form of a lock. */
+function claimOf(command: Buffer): Claim {
+  const { txn, prepare } = decodeCommand(command)
+  if (!txn) return { ...prepare!.lock!, endedLease: prepare!.endedLease }
+  const { reads, writes } = footprintOf(txn)
+  return { reads: lockable(reads), writes: lockable(writes) }
 }
 
 function errorOf(error: unknown): { readonly error: string } {

@@ -2,7 +2,9 @@
  * Reads keys at one revision from the regions that have them. If keys move meanwhile, the next page comes
  * from their new region: a hand-over copies the history too.
  */
+import type { RpcCaller } from '../../base/rpc.ts'
 import type { EncodableMessage } from '../../protocol/protobuf/protobuf-message.ts'
+import { requireCaller } from '../errors.ts'
 import type { Piece } from '../machine/region-map.ts'
 import { EventType } from '../messages.ts'
 import { type ChangePlace, nameOf, restOf, type Span, spanOf } from '../mvcc/keys.ts'
@@ -19,6 +21,8 @@ export interface Moment extends Pick<NewRead, 'ownChanges' | 'ownLock'> {
   readonly revision: number
   /** Whether scans may leave out the values. */
   readonly keysOnly?: boolean
+  /** Reads throw once this client has gone. */
+  readonly caller?: RpcCaller | undefined
 }
 
 /** A change with its place in its revision. */
@@ -133,15 +137,21 @@ export class RoutedView implements View {
 
   /** Yields the pages of one region after another. */
   async *#pages(span: Span, isReverse: boolean, read: () => NewRead): AsyncIterable<Page> {
-    for (let rest: Span | undefined = span; rest; ) {
-      const wanted: Span = rest
-      const [piece, page, isLast] = await this.#router.repeat(async () => {
-        const pieces = (await this.#router.map()).cut(wanted)
+    const router = this.#router
+    const firstPageOf = (wanted: Span) =>
+      router.repeat(async () => {
+        const pieces = (await router.map()).cut(wanted)
         const piece = pieces.at(isReverse ? -1 : 0)
         return [piece, piece && (await this.#read(piece, read())), pieces.length <= 1] as const
       })
+    let unfinished: Piece | undefined
+    for (let rest: Span | undefined = span; rest; ) {
+      const wanted: Span = rest
+      const next = () => firstPageOf(wanted)
+      const [piece, page, isLast] = await (unfinished ? router.continueScan(unfinished.region, next) : next())
       if (!piece || !page) return
       yield page
+      unfinished = page.hasMore ? piece : undefined
       if (page.hasMore) rest = restOf(wanted, page.keys.at(-1) ?? page.versions.at(-1)!.key, isReverse)
       else if (isLast) rest = undefined
       else rest = isReverse ? { from: wanted.from, to: piece.span.from } : { ...wanted, from: piece.span.to! }
@@ -149,6 +159,7 @@ export class RoutedView implements View {
   }
 
   async #read({ region, span }: Piece, read: NewRead): Promise<Page> {
+    requireCaller(this.#moment.caller)
     return (await this.#router.ask(region, { read: { ...this.#moment, ...read, span } })).page!
   }
 }

@@ -9,6 +9,8 @@
 
 import { type Clock, nextTurn, pause } from '../../base/clock.ts'
 import { coalesced } from '../../base/coalesced.ts'
+import { Semaphore } from '../../base/semaphore.ts'
+import { TurnQueue } from '../../base/turn-queue.ts'
 import { decodeStored, encodeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { isKvError, KvError, type KvErrorName } from '../errors.ts'
 import { encodeCommand, type NewCommand } from '../machine/command.ts'
@@ -33,6 +35,8 @@ const ORACLE_MS = 1_500
 /** A pause between two attempts grows to this time, and then is this share of the time since the first. */
 const RETRY_MS = 20
 const RETRY_SHARE = 0.05
+/** Number of pages of long scans that a broker requests from a region at the same time. */
+const SCANS_MAX = 8
 
 const causes: Partial<Record<KvErrorName, RetryCause>> = {
   WRONG_REGION: 'wrong_region',
@@ -55,6 +59,8 @@ export function requireSuccess(result: Result): Result {
 
 export class Router {
   readonly #options: RouterOptions
+  /** Many requests can go on at the same moment, when they have waited for the same lock or response. */
+  readonly turns: TurnQueue
   readonly retries: Record<RetryCause, number> = { wrong_region: 0, locked: 0, no_leader: 0, aborted: 0 }
   #map = { name: '', value: RegionMap.decode(undefined) }
   #newest = { generation: 0, revision: 0 }
@@ -63,10 +69,12 @@ export class Router {
   readonly #sharedAskOracle = coalesced(() => this.#askOracle())
   /** The commands of this turn, for each region. */
   readonly #batches = new Map<number, { commands: Buffer[]; bytes: number; sent: Promise<Response> }>()
+  readonly #scans = new Map<number, Semaphore>()
   isClosed = false
 
   constructor(options: RouterOptions) {
     this.#options = options
+    this.turns = new TurnQueue(options.clock)
   }
 
   /** 0 if the store has no regions. */
@@ -157,6 +165,16 @@ export class Router {
       const isLost = !this.isClosed && isKvError(error, 'TIMED_OUT', 'LEADER_CHANGED', 'STOPPED')
       throw isLost ? new KvError('NO_LEADER') : error
     })
+  }
+
+  /**
+   * Runs the read of a further page of a region. Long scans wait for each other here, where no timeout runs.
+   * On the leader, they would delay the small reads, and time out. Only a first page can wait for a lock.
+   */
+  continueScan<T>(region: number, read: () => Promise<T>): Promise<T> {
+    const scans = this.#scans.get(region) ?? new Semaphore(SCANS_MAX)
+    this.#scans.set(region, scans)
+    return scans.run(read)
   }
 
   encode(command: NewCommand): Buffer {

@@ -6,10 +6,13 @@
  *     anything else            lock, evaluate here, and commit; see `commit`
  *
  * Leases and sessions are in the root, so a write that names one takes the third way.
+ *
+ * A transaction may have thousands of operations. So each step that goes through them waits for its turn, and
+ * none begins after the client has gone.
  */
-import { type Clock, nextTurn } from '../../base/clock.ts'
+import type { RpcCaller } from '../../base/rpc.ts'
 import { decodeStored } from '../../protocol/protobuf/protobuf-message.ts'
-import { isKvError, KvError } from '../errors.ts'
+import { isKvError, KvError, requireCaller } from '../errors.ts'
 import { checkAlarms } from '../machine/alarms.ts'
 import { type Command, decodeCommand } from '../machine/command.ts'
 import { claimIn } from '../machine/locks.ts'
@@ -33,6 +36,12 @@ import { type Router, requireSuccess } from './router.ts'
 /** Time for which the end of a lease waits for its regions. The root's leader then begins again. */
 const LEASE_END_MS = 30_000
 
+interface Submitted {
+  readonly command: Command
+  readonly footprint: Footprint
+  readonly caller: RpcCaller | undefined
+}
+
 interface Evaluated extends Evaluation {
   readonly branches: readonly boolean[]
   readonly shares: readonly { readonly region: number; readonly runs: readonly number[] }[]
@@ -42,20 +51,19 @@ export class Transactions {
   readonly #root: Region
   readonly #router: Router
   readonly #commits: Commits
-  readonly #clock: Clock
 
-  constructor(root: Region, commits: Commits, clock: Clock) {
+  constructor(root: Region, commits: Commits) {
     this.#root = root
     this.#router = commits.router
     this.#commits = commits
-    this.#clock = clock
   }
 
   /** Carries out an encoded command with a transaction. */
-  async run(encoded: Buffer): Promise<Outcome> {
+  async run(encoded: Buffer, caller?: RpcCaller): Promise<Outcome> {
+    await this.#takeTurn(caller)
     const command = decodeCommand(encoded)
     checkAlarms(this.#root.machine.alarms, command)
-    const outcome = await this.#route(command, footprintOf(command.txn!), encoded)
+    const outcome = await this.#route({ command, footprint: footprintOf(command.txn!), caller }, encoded)
     this.#router.note(outcome.revision)
     return { ...outcome, isRouted: true }
   }
@@ -87,18 +95,26 @@ export class Transactions {
     return (await this.#router.now()).revision
   }
 
-  async #route(command: Command, footprint: Footprint, encoded: Buffer): Promise<Outcome> {
+  async #takeTurn(caller: RpcCaller | undefined): Promise<void> {
+    await this.#router.turns.wait()
+    requireCaller(caller)
+  }
+
+  async #route(submitted: Submitted, encoded: Buffer): Promise<Outcome> {
     const router = this.#router
-    const { txn, session } = command
+    const { command, footprint, caller } = submitted
+    const { session } = command
     if (command.exceedsShare) return this.#firstAnswerOr(new KvError('NO_SPACE'), session)
     if (footprint.writes.length === 0 && !session) {
       const { revision, compactedRevision } = await router.now()
-      const { txn: response, reads } = await this.#evaluate(txn!, footprint, revision, compactedRevision)
+      const { txn: response, reads } = await this.#evaluate(submitted, revision, compactedRevision)
       return { revision, txn: response, reads }
     }
     const needsRoot = session !== undefined || footprint.leases.length > 0 || footprint.readsPast
     const age = router.revision
+    let attempts = 0
     const inOneRegion = async () => {
+      if (attempts++ > 0) await this.#takeTurn(caller)
       const owners = ownersOf(await router.map(), footprint)
       if (owners.size > 1) return undefined
       const [region] = owners.keys()
@@ -108,7 +124,7 @@ export class Transactions {
     }
     const outcome = needsRoot ? undefined : await router.repeat(inOneRegion)
     try {
-      return outcome ?? (await this.#commits.run(attempt => this.#attempt(attempt, command, footprint)))
+      return outcome ?? (await this.#commits.run(attempt => this.#attempt(attempt, submitted)))
     } catch (error) {
       if (!isKvError(error, 'NO_SPACE')) throw error
       return this.#firstAnswerOr(error, session)
@@ -124,7 +140,10 @@ export class Transactions {
     throw error
   }
 
-  async #attempt(attempt: Attempt, { txn, session, owner }: Command, footprint: Footprint): Promise<Answer> {
+  async #attempt(attempt: Attempt, submitted: Submitted): Promise<Answer> {
+    const { command, footprint, caller } = submitted
+    const { txn, session, owner } = command
+    await this.#takeTurn(caller)
     const map = await this.#router.map()
     const prepares = new Map(
       Array.from(ownersOf(map, footprint), ([region, span]) => {
@@ -139,7 +158,7 @@ export class Transactions {
     let evaluated: Evaluated
     try {
       const revision = Math.max(now.revision, ...stamps)
-      evaluated = await this.#evaluate(txn!, footprint, revision, now.compactedRevision, {
+      evaluated = await this.#evaluate(submitted, revision, now.compactedRevision, {
         id: attempt.id,
         map,
       })
@@ -159,21 +178,24 @@ export class Transactions {
 
   /** Runs a transaction on the store at a revision, and finds out which region has which of its changes. */
   async #evaluate(
-    txn: TxnRequest,
-    { keys, scansValues }: Footprint,
+    { command, footprint, caller }: Submitted,
     revision: number,
     compactedRevision: number,
     locked?: { readonly id: number; readonly map: RegionMap },
   ): Promise<Evaluated> {
     const ownLock = locked?.id
     const viewAt = (revision: number) =>
-      new RoutedView(this.#router, { revision, ownLock, keysOnly: !scansValues })
+      new RoutedView(this.#router, { revision, ownLock, keysOnly: !footprint.scansValues, caller })
     const before = viewAt(revision)
-    await before.prefetch(keys)
+    await this.#takeTurn(caller)
+    await before.prefetch(footprint.keys)
+    await this.#takeTurn(caller)
     const revisions = { revision, compactedRevision, partialChanges: 0 }
-    // All keys come from views. The engine only lets long work pause.
+    // All keys come from views, so the engine is never read.
     const engine = this.#root.machine.engine
-    const plan = await new Planner(engine, revisions, PLAN_LIMITS, { before, checksLeases: false }).plan(txn)
+    const plan = await new Planner(engine, revisions, PLAN_LIMITS, { before, checksLeases: false }).plan(
+      command.txn!,
+    )
     const writeSet = new WriteSet(before, revision + 1)
     const runsOf = new Map<number, number[]>()
     const takePart = () => {
@@ -186,7 +208,7 @@ export class Transactions {
       }
       writeSet.dropPart()
     }
-    const writePart = () => nextTurn(this.#clock).then(takePart)
+    const writePart = () => this.#router.turns.yield().then(takePart)
     const transaction = new Transaction({ engine, revisions, writeSet, writePart, viewAt })
     const response = await transaction.run(plan)
     takePart()

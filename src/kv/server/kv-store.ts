@@ -20,7 +20,7 @@ import {
   message,
 } from '../../protocol/protobuf/protobuf-message.ts'
 import { type AnyMessage, collect, StreamedMessage } from '../../protocol/protobuf/streamed-message.ts'
-import { isKvError } from '../errors.ts'
+import { isKvError, requireCaller } from '../errors.ts'
 import type { Limits } from '../limits.ts'
 import type { NewCommand } from '../machine/command.ts'
 import type { Outcome } from '../machine/machine.ts'
@@ -128,8 +128,8 @@ export class KvStore {
       },
     })
     region.observe({ onChanges: ({ events }) => regions.isSplit || this.contention.notice(events) })
-    const route = async (encoded: Buffer) => {
-      const outcome = await regions.transactions.run(encoded)
+    const route = async (encoded: Buffer, caller: RpcCaller | undefined) => {
+      const outcome = await regions.transactions.run(encoded, caller)
       this.#routed.writtenRevision = Math.max(this.#routed.writtenRevision, outcome.revision)
       return outcome
     }
@@ -231,8 +231,8 @@ export class KvStore {
       const wanted = reading ?? { level: request.serializable ? 'local' : 'index' }
       if (!this.routing.isSplit) await this.region.whenReadable(wanted)
       await this.region.machine.readScheduler.begin()
+      requireCaller(call.caller)
       const meter = untilGone(call.caller)
-      meter?.(0)
       try {
         if (!this.routing.isSplit) return await this.#responder.range(request, call.headerOf, 0, meter)
       } catch (error) {
@@ -268,7 +268,8 @@ export class KvStore {
   ): Promise<OperationResponse<Kind>> {
     const txn = { compare: [], success: [completeMessage(RequestOp, { [kind]: request })], failure: [] }
     checkTxn(txn, this.limits)
-    const respond = (outcome: Outcome) => this.#responderOf(outcome).operation(kind, outcome, call.headerOf)
+    const respond = (outcome: Outcome) =>
+      this.#responderOf(outcome).operation(kind, outcome, call.headerOf, call.caller)
     return this.limiter.transact(txn, call, respond)
   }
 

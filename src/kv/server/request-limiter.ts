@@ -15,7 +15,7 @@ import { type Owner, OwnerQuota } from '../../base/owner-quota.ts'
 import type { RpcCaller } from '../../base/rpc.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
-import { isKvError, KvError, Status } from '../errors.ts'
+import { isKvError, KvError, requireCaller, Status } from '../errors.ts'
 import type { Limits } from '../limits.ts'
 import { decodeCommand, encodeCommand, type NewCommand } from '../machine/command.ts'
 import { chargeOfTxn, costOf, countsOf, mayHaveLargeAnswer } from '../machine/cost.ts'
@@ -35,7 +35,7 @@ export interface RequestLimiterOptions {
   readonly space: StoreSpace
   readonly contention: Contention
   /** Carries out a transaction if the store is split. */
-  readonly route: (encoded: Buffer) => Promise<Outcome>
+  readonly route: (encoded: Buffer, caller: RpcCaller | undefined) => Promise<Outcome>
   /** Returns the feature level of the cluster. */
   readonly featureLevel: () => number
 }
@@ -200,12 +200,14 @@ export class RequestLimiter {
       const release = charge && (await space.shares.reserve(charge.owner, charge.bytes, charge.copies))
       try {
         // The client may have sent its next write meanwhile.
-        if (caller?.hasGone) throw new KvError('TIMED_OUT')
+        requireCaller(caller)
         if (charge && !release) return respond(await this.#refuse(submission))
         // The machine knows whether a session repeats a write that was carried out when there was room.
         const room = cost > 0 ? space.require(cost, isTxn && region.machine.shard !== undefined) : undefined
         if (room) await (hasSession ? room.catch(() => {}) : room)
-        const outcome = await (competes ? this.#compete(submission, caller) : this.#propose(encoded, isTxn))
+        const outcome = await (competes
+          ? this.#compete(submission, caller)
+          : this.#propose(encoded, isTxn, caller))
         // This raises the alarm.
         if (outcome.hiddenBytes) await space.require(outcome.hiddenBytes).catch(() => {})
         return respond(outcome)
@@ -226,24 +228,24 @@ export class RequestLimiter {
   #compete({ encoded, hasSession, txn: kept }: Submission, caller: RpcCaller | undefined): Promise<Outcome> {
     const { region, contention } = this.#options
     const txn = kept ?? decodeCommand(encoded).txn!
-    const propose = () => this.#propose(encoded, true)
+    const propose = () => this.#propose(encoded, true, caller)
     // The first answer to a repeated write is in the log.
     const fail = async () =>
       (hasSession ? undefined : await region.machine.transactUnchanged(txn)) ?? propose()
     return contention.run(txn, caller, { propose, catchUp: () => region.whenCurrent(), fail })
   }
 
-  #propose(encoded: Buffer, isTxn: boolean): Promise<Outcome> {
+  #propose(encoded: Buffer, isTxn: boolean, caller?: RpcCaller): Promise<Outcome> {
     const { region } = this.#options
-    if (isTxn && region.machine.shard) return this.#route(encoded)
+    if (isTxn && region.machine.shard) return this.#route(encoded, caller)
     return region.proposeEncoded(encoded).catch(error =>
       // The store was split while the command was on its way.
-      isTxn && isKvError(error, 'WRONG_REGION') ? this.#route(encoded) : this.#noteFailure(error),
+      isTxn && isKvError(error, 'WRONG_REGION') ? this.#route(encoded, caller) : this.#noteFailure(error),
     )
   }
 
-  #route(encoded: Buffer): Promise<Outcome> {
-    return this.#options.route(encoded).catch(this.#noteFailure)
+  #route(encoded: Buffer, caller: RpcCaller | undefined): Promise<Outcome> {
+    return this.#options.route(encoded, caller).catch(this.#noteFailure)
   }
 
   readonly #noteFailure = (error: unknown): never => {

@@ -35,30 +35,29 @@ export function kvMethods(node: StoreNode, authorizer: KvAuthorizer): EtcdMethod
   const { store } = node
   const largeStreams = new Semaphore(LARGE_STREAMS_MAX)
   const header = (revision: number) => headerOf(node, revision)
-  const writeOf = async (headers: RpcHeaders, caller: RpcCaller | undefined): Promise<Call> => ({
-    session: await sessionOf(headers, authorizer),
-    // Hot path: a write without a login waits for no further promise.
+  const callOf = async (headers: RpcHeaders, caller: RpcCaller | undefined): Promise<Call> => ({
+    // Hot path: a request without a login waits for no further promise.
     owner: authorizer.isOpenTo(headers) ? undefined : await authorizer.keyOwnerOf(headers),
     caller,
     headerOf: header,
   })
+  const writeOf = async (headers: RpcHeaders, caller: RpcCaller | undefined): Promise<Call> => ({
+    session: await sessionOf(headers, authorizer),
+    ...(await callOf(headers, caller)),
+  })
 
   return {
     Range: unary(RangeRequest, RangeResponse, async (request, headers, caller) =>
-      store.serveRange(request, readingOf(headers, request.serializable), {
-        owner: authorizer.isOpenTo(headers) ? undefined : await authorizer.keyOwnerOf(headers),
-        caller,
-        headerOf: header,
-      }),
+      store.serveRange(request, readingOf(headers, request.serializable), await callOf(headers, caller)),
     ),
     RangeStream: serverStreaming(RangeRequest, RangeStreamResponse, async (request, stream) => {
       checkStreamedRange(request)
       const reading = readingOf(stream.headers, request.serializable)
-      const response = await store.serveRange(request, reading, {
-        owner: await authorizer.keyOwnerOf(stream.headers),
-        caller: callerOf(stream),
-        headerOf: header,
-      })
+      const response = await store.serveRange(
+        request,
+        reading,
+        await callOf(stream.headers, callerOf(stream)),
+      )
       if (response instanceof StreamedMessage)
         await largeStreams.run(() => sendInParts(response, stream.send))
       else await stream.send({ rangeResponse: response })

@@ -3,7 +3,7 @@
 import { type Clock, nextTurn, pause } from '../../../base/clock.ts'
 import type { RpcCaller } from '../../../base/rpc.ts'
 import { Semaphore } from '../../../base/semaphore.ts'
-import { KvError } from '../../../kv/errors.ts'
+import { KvError, requireCaller } from '../../../kv/errors.ts'
 import { nameOfAlarm } from '../../../kv/machine/alarms.ts'
 import { ResponseHeader } from '../../../kv/messages.ts'
 import { EMPTY_HASH, hashOf } from '../../../kv/mvcc/state-hash.ts'
@@ -65,7 +65,7 @@ export function maintenanceMethods(node: StoreNode, clock: Clock): EtcdMethods {
   const soon = () => nextTurn(clock)
   const hashAt = (revision: number, caller: RpcCaller | undefined) =>
     hashes.run(async () => {
-      if (caller?.hasGone) throw new KvError('TIMED_OUT')
+      requireCaller(caller)
       return node.store.read(revision, async (view, newest) => ({ hash: await hashOf(view, soon), newest }))
     })
   return {

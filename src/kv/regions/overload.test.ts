@@ -1,0 +1,111 @@
+/** Counts the work of a store with regions while many requests compete. */
+import { beforeEach, expect, test } from 'vitest'
+import { MemoryRegions } from '../../../test/support/memory-regions.ts'
+import { nextTurn } from '../../base/clock.ts'
+import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'
+import { findBlocker } from '../machine/locks.ts'
+import { Lock } from '../machine/shard-messages.ts'
+import { Compare, CompareResult, PutRequest, RequestOp } from '../messages.ts'
+import { spanOf } from '../mvcc/keys.ts'
+import { storedSpan } from '../mvcc/spans.ts'
+import { LockQueue } from './lock-queue.ts'
+
+let world: MemoryRegions
+beforeEach(async () => {
+  world = await MemoryRegions.open()
+})
+
+const b = (text: string) => Buffer.from(text)
+const RANGE = { key: b('h'), rangeEnd: b('i') }
+const times = <T>(length: number, make: (index: number) => T) => Array.from({ length }, (_, at) => make(at))
+const putOf = (key: string) =>
+  completeMessage(RequestOp, { put: completeMessage(PutRequest, { key: b(key) }) })
+
+/** Fills `RANGE` with one key for each page. */
+const fillPages = (count: number) =>
+  world.finish(
+    Promise.all(times(count, at => world.store.put({ key: b(`h${at}`), value: Buffer.alloc(256 << 10) }))),
+  )
+
+/** Returns a copy of an object that reports each read of a field. */
+const observed = <T extends object>(object: T, field: keyof T, onRead: () => void): T => ({
+  ...object,
+  get [field]() {
+    onRead()
+    return object[field]
+  },
+})
+
+test.each([50, 200])('each of %i waiters for one key is compared with only a few others', async count => {
+  const queue = new LockQueue(world.regionOf(1).machine, world.clock, world.store.routing.router.turns)
+  let accesses = 0
+  const writes = new Proxy([spanOf(b('h'))], { get: (...wanted) => ++accesses && Reflect.get(...wanted) })
+  const order: number[] = []
+  const run = (age: number) =>
+    queue.run({ reads: [], writes }, age, 0, () => nextTurn(world.clock).then(() => order.push(age)))
+  await world.finish(Promise.all(times(count, run)))
+  expect(order).toEqual(times(count, age => age))
+  expect(accesses).toBeLessThan(5 * count)
+})
+
+test.each([10, 1_000])('the spans of a command are read once, not for each of %i locks', count => {
+  let accesses = 0
+  const writes = times(100, at => observed(spanOf(b(`h${at}`)), 'from', () => accesses++))
+  const lockOn = (key: string) => completeMessage(Lock, { writes: [storedSpan(spanOf(b(key)))] })
+  const locks = [...times(count, at => lockOn(`h${at}x`)), lockOn('h7')]
+  expect(findBlocker(locks, { reads: [], writes })).toBe(locks.at(-1))
+  expect(accesses).toBe(100)
+})
+
+test('comparisons end when their client has gone, and their locks are released', async () => {
+  await fillPages(1)
+  const caller = { hasGone: false, timeoutMs: undefined }
+  let scans = 0
+  for (let count = 0; count < 50; count++)
+    world.intercept(
+      ({ read }) => read?.versions,
+      serve => {
+        caller.hasGone = ++scans >= 3
+        return serve()
+      },
+    )
+  const compare = times(50, () => completeMessage(Compare, { ...RANGE, result: CompareResult.GREATER }))
+  const transaction = world.store.transact({ compare, success: [putOf('q')] }, undefined, { caller })
+  await expect(world.finish(transaction)).rejects.toMatchObject({ error: 'TIMED_OUT' })
+  await world.clock.advance(50)
+  expect([scans, world.store.routing.stats.locks]).toEqual([3, 0])
+})
+
+test.each([[['h']], [['a', 'h']]])(
+  'a write of %j is not tried again after its client has gone',
+  async keys => {
+    const decide = world.hold('request', ({ command }) => command?.decide)
+    await world.waits(world.store.transact({ success: [putOf('h'), putOf('q')] }))
+    const caller = { hasGone: false, timeoutMs: undefined }
+    const write = world.store.transact({ success: keys.map(putOf) }, undefined, { caller })
+    expect(await world.waits(write)).toBe(true)
+    caller.hasGone = true
+    expect(await world.waits(write, 1_500)).toBe(false)
+    decide()
+  },
+)
+
+test('long scans wait on their broker, so a region has only a few of their pages to read', async () => {
+  await fillPages(2)
+  const { promise: resumed, resolve: resume } = Promise.withResolvers<void>()
+  let pages = 0
+  for (let count = 0; count < 20; count++)
+    world.intercept(
+      ({ read }) => read?.versions && !read.span!.from.equals(RANGE.key),
+      serve => {
+        pages++
+        return resumed.then(serve)
+      },
+    )
+  const scans = Promise.all(times(20, () => world.store.range({ ...RANGE, maxModRevision: 1 })))
+  await world.waits(scans)
+  expect(pages).toBe(8)
+  expect((await world.finish(world.store.range({ key: b('h1'), keysOnly: true }))).count).toBe(1)
+  resume()
+  expect((await world.finish(scans)).map(({ count }) => count)).toEqual(times(20, () => 2))
+})
