@@ -38,7 +38,7 @@ const usage = `npm run compat -- [OPTIONS] [WORDS]
   --cluster   uses three nodes of Loggerhead in place of one broker
   --docker    builds the image, and runs the suites in docker/
   --node-22   runs the broker and the Node clients with the oldest Node that Loggerhead supports
-  --slice N   runs one of the six slices of the rotation`
+  --slice N   runs one of the six slices of the rotation, or a part such as 1/2`
 
 const { values, positionals: words } = readArguments()
 const isLive = values.live || values.long

@@ -37,12 +37,17 @@ async function ci({ commit = '0000000', args = [], deadlineSeconds = 600, npm = 
 
 const onLinux = test.runIf(process.platform === 'linux')
 const stepsOf = (calls: readonly string[]) =>
-  new Set(calls.map(call => call.replace(/ (?:-- )?--(?:slice \d|live|(?:sample|seed|kills) \d+)| --$/g, '')))
+  new Set(
+    calls.map(call => call.replace(/ (?:-- )?--(?:slice [\d/]+|live|(?:sample|seed|kills) \d+)| --$/g, '')),
+  )
 
 onLinux('the six slices together have every step of --all, and each says what it leaves out', async () => {
   const runs = await Promise.all([...'012345'].map(digit => ci({ commit: `000000${digit}` })))
   const all = await ci({ args: ['--all'] })
   expect(stepsOf(runs.flatMap(({ calls }) => calls))).toEqual(stepsOf(all.calls))
+  expect(runs.flatMap(({ calls }) => calls).filter(call => call.includes('--docker'))).toEqual(
+    ['1/2', '2/2'].map(half => `run compat -- --docker --slice ${half}`),
+  )
   expect(all.calls).toContain('run compat -- --live')
   expect(all.stdout).not.toContain('LEFT OUT')
   for (const [index, { calls, stdout }] of runs.entries()) {

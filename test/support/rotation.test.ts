@@ -13,11 +13,18 @@ test('each test is in one slice, and those that always run are in all', () => {
   for (const { chosen, leftOut } of slices) expect([...chosen, ...leftOut].sort()).toEqual(names)
 })
 
+test('a step that runs in only two slices divides its tests in halves', () => {
+  expect(['1/2', '2/2'].map(part => rotate(names, part, isAlwaysRun).chosen.join(''))).toEqual([
+    'acdfh',
+    'bceg',
+  ])
+})
+
 test('without a slice, nothing is left out', () => {
   expect(rotate(names, undefined, isAlwaysRun)).toEqual({ chosen: names, leftOut: [] })
 })
 
-test.each(['0', '7', '1.5', 'all'])('the slice %s is refused', slice => {
+test.each(['0', '7', '1.5', 'all', '3/2'])('the slice %s is refused', slice => {
   expect(() => rotate(names, slice, isAlwaysRun)).toThrow(
     `--slice is "${slice}", but it must be a number from 1 to 6`,
   )

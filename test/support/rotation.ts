@@ -68,11 +68,23 @@ const SLOW_FILES = [
   'src/storage/btree/tree.test.ts',
   'src/cluster/kafka-import/kafka-import.test.ts',
   'src/services/console/records/records.test.ts',
+  'test/limits/service-reserves.test.ts',
+  'src/services/bus/core/delivery-memory.test.ts',
+  'src/schemas/protobuf/protobuf.fuzz.test.ts',
+  'src/embedded/schemas.test.ts',
+  'test/limits/service-heap.test.ts',
+  'test/limits/owners.test.ts',
+  'test/browser/cluster.test.ts',
+  'test/browser/record-way.test.ts',
+  'test/browser/raft.test.ts',
+  'test/browser/topics.test.ts',
+  'test/browser/rebalances.test.ts',
+  'test/browser/schemas.test.ts',
 ]
 
 /**
  * Returns the tests that run in a slice, and those that it leaves out. `slice` is the value of the option
- * `--slice`: "1" to "6". Without it, all tests run.
+ * `--slice`: "1" to "6", or a part such as "1/2". Without it, all tests run.
  */
 export function rotate(
   names: readonly string[],
@@ -80,10 +92,12 @@ export function rotate(
   isAlwaysRun: (name: string) => boolean,
 ): { chosen: string[]; leftOut: string[] } {
   if (slice === undefined) return { chosen: [...names], leftOut: [] }
-  const index = Number(slice) - 1
-  if (!(Number.isInteger(index) && index >= 0 && index < SLICES))
-    throw new Error(`--slice is "${slice}", but it must be a number from 1 to ${SLICES}`)
-  const leftOut = names.filter(name => !isAlwaysRun(name)).filter((_, at) => at % SLICES !== index)
+  const [number = 0, count = SLICES] = slice.split('/').map(Number)
+  if (!(Number.isInteger(number) && Number.isInteger(count) && number >= 1 && number <= count))
+    throw new Error(
+      `--slice is "${slice}", but it must be a number from 1 to ${SLICES}, or a part such as 1/2`,
+    )
+  const leftOut = names.filter(name => !isAlwaysRun(name)).filter((_, at) => at % count !== number - 1)
   return { chosen: names.filter(name => !leftOut.includes(name)), leftOut }
 }
 
