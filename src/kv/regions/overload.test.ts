@@ -109,3 +109,18 @@ test('long scans wait on their broker, so a region has only a few of their pages
   resume()
   expect((await world.finish(scans)).map(({ count }) => count)).toEqual(times(20, () => 2))
 })
+
+test('the many keys of a lease are not kept in memory, and each reading yields the same ones', async () => {
+  const { store } = world
+  await store.propose({ grant: { lease: 7n, ttl: 600 } })
+  const keys = ['a', 'h', 'q'].flatMap(first => times(3, at => `${first}${at}`.padEnd(30_000)))
+  await world.finish(Promise.all(keys.map(key => store.put({ key: b(key), lease: 7n }))))
+  await world.finish(store.put({ key: b('i') }))
+  const listing = await world.finish(store.listKeysOf(7n))
+  const read = async () => (await world.finish(Array.fromAsync(listing.read()))).flat()
+  const first = await read()
+  await world.finish(store.deleteRange(RANGE))
+  const second = await read()
+  expect([first.map(String), second.map(String)]).toEqual([keys, keys])
+  expect(second[0] === first[0]).toBe(false)
+})

@@ -5,6 +5,7 @@
  *     KvStore ─► Transactions, RoutedView ─► Router ─► RegionServer (the leader) ─► Stamper ─► log ─► Machine
  */
 import type { Timer } from '../../base/clock.ts'
+import type { RpcCaller } from '../../base/rpc.ts'
 import { KvError } from '../errors.ts'
 import { resolvedRevisionOf } from '../machine/locks.ts'
 import { ROOT } from '../machine/region-map.ts'
@@ -19,7 +20,7 @@ import { Operations, type OperationsOptions } from './operations.ts'
 import { Policy } from './policy.ts'
 import type { RegionStats } from './region-admin.ts'
 import { RegionServer, type RegionServerOptions } from './region-server.ts'
-import { RoutedView } from './routed-reads.ts'
+import { type KeyListing, RoutedView } from './routed-reads.ts'
 import { afterCommit, Router, requireSuccess } from './router.ts'
 import { Transactions } from './transactions.ts'
 
@@ -157,10 +158,21 @@ export class Regions {
 
   /** Yields the keys of a lease that this broker knows. */
   async *keysOf(lease: bigint): AsyncIterable<Buffer[]> {
-    const { root } = this.#options
-    const stored = await root.machine.atOnce(async engine => engine.get(leaseKey(lease)))
-    const span = stored && spanOfLease(stored)
+    const span = await this.#spanOf(lease)
     if (span) yield* new RoutedView(this.router, await this.router.now()).keysOf(lease, span)
+  }
+
+  /** Like `keysOf`, but returns a function that yields the same keys each time. */
+  async listKeysOf(lease: bigint, caller: RpcCaller | undefined): Promise<KeyListing> {
+    const span = await this.#spanOf(lease)
+    if (!span) return () => []
+    const { revision } = await this.router.now()
+    return new RoutedView(this.router, { revision, keysOnly: true, caller }).listKeysOf(lease, span)
+  }
+
+  async #spanOf(lease: bigint): Promise<Span | undefined> {
+    const stored = await this.#options.root.machine.atOnce(async engine => engine.get(leaseKey(lease)))
+    return stored && spanOfLease(stored)
   }
 
   #startRounds(): void {

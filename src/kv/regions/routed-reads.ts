@@ -30,6 +30,14 @@ export interface PlacedEvent extends KvEvent, ChangePlace {
   readonly key: Buffer
 }
 
+/** Yields the same keys at each call. */
+export type KeyListing = () => AsyncIterable<Buffer[]> | Iterable<Buffer[]>
+
+/** Memory for what a view keeps of its reads. */
+const KEPT_BYTES_MAX = 128 << 10
+/** The heap of a key apart from its bytes. */
+const KEY_OVERHEAD_BYTES = 100
+
 export class RoutedView implements View {
   readonly #router: Router
   readonly #moment: Moment
@@ -81,6 +89,21 @@ export class RoutedView implements View {
     for await (const { keys } of this.#pages(span, false, () => ({ lease }))) yield [...keys]
   }
 
+  /**
+   * The index of a lease has no history, so its keys must be kept to be read twice. If they are too many, a
+   * scan finds them at the revision of the view.
+   */
+  async listKeysOf(lease: bigint, span: Span): Promise<KeyListing> {
+    const pages: Buffer[][] = []
+    let bytes = 0
+    for await (const keys of this.keysOf(lease, span)) {
+      for (const key of keys) bytes += key.length + KEY_OVERHEAD_BYTES
+      if (bytes > KEPT_BYTES_MAX) return this.#scanKeysOf.bind(this, lease, span)
+      pages.push(keys)
+    }
+    return () => pages
+  }
+
   /** Yields the changes of a span from a place on, up to the revision of the view, in their order. */
   async *changes(span: Span, from: ChangePlace, hasPrevious: boolean): AsyncIterable<readonly PlacedEvent[]> {
     for (let next: ChangePlace | undefined = from; next; ) {
@@ -123,6 +146,11 @@ export class RoutedView implements View {
         change,
         isDeletion: type === EventType.DELETE,
       }))
+  }
+
+  async *#scanKeysOf(lease: bigint, span: Span): AsyncIterable<Buffer[]> {
+    for await (const versions of this.scan(span))
+      yield versions.filter(version => version.lease === lease).map(({ key }) => key)
   }
 
   async #fetch(region: number, keys: readonly Buffer[]): Promise<void> {

@@ -55,7 +55,7 @@ import type { Reading } from '../region/reads.ts'
 import type { Region } from '../region/region.ts'
 import type { RegionAdmin } from '../regions/region-admin.ts'
 import type { Regions } from '../regions/regions.ts'
-import { RoutedView } from '../regions/routed-reads.ts'
+import { type KeyListing, RoutedView } from '../regions/routed-reads.ts'
 import { afterCommit } from '../regions/router.ts'
 import { Contention } from './contention.ts'
 import { RequestLimiter, type Writer } from './request-limiter.ts'
@@ -303,16 +303,21 @@ export class KvStore {
     return this.routing.transactions.endLease(lease).catch(error => Promise.reject(afterCommit(error)))
   }
 
-  /** Returns the keys of a lease as this broker knows them. They can be read until they are released. */
-  async keysOf(
-    lease: bigint,
-  ): Promise<{ read(): AsyncIterable<Buffer[]> | Iterable<Buffer[]>; release(): void }> {
-    const { machine } = this.region
-    if (machine.shard) {
-      // Regions know only the keys that a lease has now, so a second reading could differ.
-      const pages = await Array.fromAsync(this.routing.keysOf(lease))
-      return { read: () => pages, release: () => {} }
+  /** Yields the keys of a lease as this broker knows them. */
+  async *keysOf(lease: bigint): AsyncIterable<Buffer[]> {
+    if (this.routing.isSplit) return yield* this.routing.keysOf(lease)
+    const listing = await this.listKeysOf(lease)
+    try {
+      yield* listing.read()
+    } finally {
+      listing.release()
     }
+  }
+
+  /** Like `keysOf`, but the same keys can be read again until they are released. */
+  async listKeysOf(lease: bigint, caller?: RpcCaller): Promise<{ read: KeyListing; release(): void }> {
+    const { machine } = this.region
+    if (machine.shard) return { read: await this.routing.listKeysOf(lease, caller), release: () => {} }
     const snapshot = machine.snapshot()
     return { read: () => machine.keysOf(lease, snapshot), release: () => snapshot.release() }
   }

@@ -120,19 +120,14 @@ function leasesOf({ region: { machine } }: KvStore, { skip, limit }: { skip: num
 }
 
 /** Reads only the first keys of a lease, which may have millions. */
-async function keysOf({ routing, region: { machine } }: KvStore, id: bigint) {
-  const first = async (pages: AsyncIterable<Buffer[]>) => {
-    const keys: Buffer[] = []
-    for await (const page of pages)
-      if (keys.push(...page.slice(0, LEASED_KEYS_SHOWN + 1)) > LEASED_KEYS_SHOWN) break
-    return {
-      keys: keys.slice(0, LEASED_KEYS_SHOWN).map(describeKey),
-      hasMoreKeys: keys.length > LEASED_KEYS_SHOWN,
-    }
+async function keysOf(store: KvStore, id: bigint) {
+  const keys: Buffer[] = []
+  for await (const page of store.keysOf(id))
+    if (keys.push(...page.slice(0, LEASED_KEYS_SHOWN + 1)) > LEASED_KEYS_SHOWN) break
+  return {
+    keys: keys.slice(0, LEASED_KEYS_SHOWN).map(describeKey),
+    hasMoreKeys: keys.length > LEASED_KEYS_SHOWN,
   }
-  return routing.isSplit
-    ? first(routing.keysOf(id))
-    : machine.atOnce(engine => first(machine.keysOf(id, engine)))
 }
 
 /** Says whether a span, whose ends are in Latin-1, is one key, a prefix or another range. */

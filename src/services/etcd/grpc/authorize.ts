@@ -92,12 +92,7 @@ async function checkLeased(
 ): Promise<void> {
   if (isRoot || lease === 0n) return
   await store.region.whenReadable(reading)
-  const leased = await store.keysOf(lease)
-  try {
-    for await (const keys of leased.read()) keys.forEach(check)
-  } finally {
-    leased.release()
-  }
+  for await (const keys of store.keysOf(lease)) keys.forEach(check)
 }
 
 const lease: Rule = async (rights, { id }: DecodedMessage<typeof LeaseRequest>, store) => {

@@ -68,18 +68,22 @@ export function leaseMethods(node: StoreNode, random: Random, authorizer: KvAuth
         }
       }
     }),
-    LeaseTimeToLive: unary(LeaseTimeToLiveRequest, LeaseTimeToLiveResponse, async ({ id, keys }) => {
-      if (keys) await region.whenCurrent()
-      const { left, granted } = await region.askForLease(id, false)
-      const response = { header: headerOf(node), id, ttl: left, grantedTtl: granted }
-      if (!keys || left < 0) return response
-      const leased = await store.keysOf(id)
-      const parts = async function* () {
-        yield response
-        for await (const keys of leased.read()) yield { keys }
-      }
-      return new StreamedMessage(parts, () => leased.release())
-    }),
+    LeaseTimeToLive: unary(
+      LeaseTimeToLiveRequest,
+      LeaseTimeToLiveResponse,
+      async ({ id, keys }, _, caller) => {
+        if (keys) await region.whenCurrent()
+        const { left, granted } = await region.askForLease(id, false)
+        const response = { header: headerOf(node), id, ttl: left, grantedTtl: granted }
+        if (!keys || left < 0) return response
+        const leased = await store.listKeysOf(id, caller)
+        const parts = async function* () {
+          yield response
+          for await (const keys of leased.read()) yield { keys }
+        }
+        return new StreamedMessage(parts, () => leased.release())
+      },
+    ),
     LeaseLeases: unary({}, LeaseLeasesResponse, async () => {
       await region.whenCurrent()
       const header = headerOf(node)
