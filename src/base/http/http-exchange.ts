@@ -25,7 +25,7 @@ const INVALID_VALUE = /[^\t -~\x80-\xff]|^[\t ]|[\t ]$/
 const CONNECTION_HEADER = /^(?:connection|keep-alive|proxy-connection|te|trailer|transfer-encoding|upgrade)$/
 
 const REASONS = {
-  400: 'the body of the request is incomplete\n',
+  400: 'the request is incomplete\n',
   408: 'the body of the request arrives too slowly\n',
   413: 'the body of the request is too large\n',
   500: 'the server could not answer\n',

@@ -190,6 +190,22 @@ test('closes a connection that sends another request before the response', async
   expect({ asked, parsed }).toEqual({ asked: 1, parsed: 2 })
 })
 
+test('requests without a host get 400, and have the same limits as others', async () => {
+  const { listener } = await serve(() => hello)
+  const request = 'GET / HTTP/1.1\r\n\r\n'
+  const { socket, closed } = await dial(listener, request)
+  expect(String(await once(socket, 'data'))).toMatch(/^HTTP\/1\.1 400 /)
+  await closed
+  let parsed = 0
+  const count = () => void parsed++
+  subscribe('http.server.request.start', count)
+  const flood = await dial(listener, request.repeat(50))
+  flood.socket.resume()
+  await flood.closed
+  unsubscribe('http.server.request.start', count)
+  expect(parsed).toBe(2)
+})
+
 test('answers several requests on one connection, one after another', async () => {
   const { listener } = await serve(() => hello)
   const socket = connect(listener.address.port, '127.0.0.1').setEncoding('utf8')

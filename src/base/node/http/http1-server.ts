@@ -163,6 +163,7 @@ export class Http1Server {
       maxHeaderSize: HEADER_BYTES_MAX,
       headersTimeout: requestMs,
       requestTimeout: 0, // `Http1Body` has the time limits of bodies
+      requireHostHeader: false, // Node's own refusal would pass by the limits on pieces
       keepAliveTimeout: stalledMs,
       connectionsCheckingInterval: Math.ceil(requestMs / 2),
     })
@@ -214,6 +215,10 @@ export class Http1Server {
       if (this.#requests > this.connectionsMax + ABANDONED_MAX && !this.#limits.prefers?.(request.url ?? ''))
         throw new HttpError(refusalOf(503))
       await this.#turns.wait()
+      if (request.httpVersion === '1.1' && request.headers.host === undefined) {
+        response.shouldKeepAlive = false
+        throw new HttpError(refusalOf(400))
+      }
       answer = await handleUnlessAbandoned(this.#handler, {
         method: request.method ?? '',
         url: request.url ?? '',
