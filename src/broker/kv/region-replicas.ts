@@ -8,6 +8,7 @@
 import { isError } from '../../base/built-ins.ts'
 import type { Timer } from '../../base/clock.ts'
 import { CorruptionError } from '../../base/disk.ts'
+import { TurnQueue } from '../../base/turn-queue.ts'
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { readCommitted } from '../../cluster/partitions/committed-records.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
@@ -61,11 +62,14 @@ export class RegionReplicas {
   /** The log directories whose engines must be rebuilt. */
   readonly #damaged = new Set<string>()
   readonly #restarts = new Set<Timer>()
+  /** The regions take turns. Otherwise each would spend its budget in every turn of the event loop. */
+  readonly #turns: TurnQueue
   #syncs: Timer | undefined
   #isClosed = false
 
   constructor(options: RegionReplicasOptions) {
     this.#options = options
+    this.#turns = new TurnQueue(options.clock)
     for (const partition of options.cluster.partitions.ofTopic(KV_REGIONS_TOPIC)) this.lead(partition)
   }
 
@@ -140,7 +144,8 @@ export class RegionReplicas {
     const log = new PartitionRegionLog(partitionLog)
     const logBytesMin = config.value('loggerhead.kv.log.bytes')
     const onFailed = (error: Error) => this.#fail(error, partition)
-    const region = await Region.open({ ...this.#options, log, engine, logBytesMin, onFailed }, signal)
+    const pause = () => this.#turns.yield()
+    const region = await Region.open({ ...this.#options, log, engine, logBytesMin, pause, onFailed }, signal)
     const size = new StoreSize(region, clock, quota)
     region.observe(activity)
     regions.add({

@@ -5,9 +5,12 @@
 import { decodeStored } from '../../protocol/protobuf/protobuf-message.ts'
 import { CompareTarget, type RequestOp, TxnRequest } from '../messages.ts'
 import { type Span, spanOf } from './keys.ts'
+import { unionOf } from './spans.ts'
 import type { Plan } from './transaction-plan.ts'
 
 const NO_END = Buffer.alloc(0)
+/** More ranges than this are merged, because each may be cut into a piece for every region. */
+const RANGES_MAX = 8
 
 /** Has the operations of all branches. */
 export interface Footprint {
@@ -26,7 +29,9 @@ export interface Footprint {
 export function footprintOf(txn: TxnRequest): Footprint {
   const found = { reads: [], writes: [], keys: [], leases: [], readsPast: false, scansValues: false }
   addTo(found, txn)
-  return found
+  const { reads, writes, keys } = found
+  if (reads.length + writes.length - keys.length <= RANGES_MAX) return found
+  return { ...found, reads: unionOf(reads), writes: unionOf(writes) }
 }
 
 function addTo(found: Footprint, { compare, success, failure }: TxnRequest): void {

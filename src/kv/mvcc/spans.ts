@@ -47,6 +47,14 @@ export function hullOf(spans: readonly Span[]): Span {
   })
 }
 
+/** Returns the same keys as spans that do not overlap, in ascending order. */
+export function unionOf(spans: readonly Span[]): Span[] {
+  const union: Span[] = []
+  for (const span of spans.toSorted((one, other) => compareKeys(one.from, other.from)))
+    union.push(union.length > 0 && overlaps(union.at(-1)!, span) ? hullOf([union.pop()!, span]) : span)
+  return union
+}
+
 /** Returns a span that has another one, and whose keys are no longer than `bytesMax`. */
 export function shorten({ from, to }: Span, bytesMax: number): Span {
   const first = from.subarray(0, bytesMax)

@@ -44,6 +44,8 @@ export interface RegionOptions {
   timeoutMs: number
   /** The log may always grow to this size. */
   logBytesMin: number
+  /** Resolves when long work may go on. The default is the next turn of the event loop. */
+  pause?: () => Promise<void>
   /** Called when the engine has failed. The region is closed then, and must be opened again. */
   onFailed?: (error: Error) => void
 }
@@ -170,7 +172,7 @@ export class Region {
    */
   static async open(options: RegionOptions, signal?: AbortSignal): Promise<Region> {
     const { engine, log, clock } = options
-    const pause = () => nextTurn(clock)
+    const { pause = () => nextTurn(clock) } = options
     const region = new Region(options, await Machine.open(engine, log.incarnation, pause))
     const close = () => void region.close()
     signal?.addEventListener('abort', close)

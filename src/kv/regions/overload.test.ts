@@ -1,14 +1,16 @@
 /** Counts the work of a store with regions while many requests compete. */
-import { beforeEach, expect, test } from 'vitest'
+import { beforeEach, expect, test, vi } from 'vitest'
 import { MemoryRegions } from '../../../test/support/memory-regions.ts'
 import { nextTurn } from '../../base/clock.ts'
 import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { findBlocker } from '../machine/locks.ts'
 import { Lock } from '../machine/shard-messages.ts'
 import { Compare, CompareResult, PutRequest, RequestOp } from '../messages.ts'
+import { footprintOf } from '../mvcc/footprint.ts'
 import { spanOf } from '../mvcc/keys.ts'
 import { storedSpan } from '../mvcc/spans.ts'
 import { LockQueue } from './lock-queue.ts'
+import { RoutedView } from './routed-reads.ts'
 
 let world: MemoryRegions
 beforeEach(async () => {
@@ -123,4 +125,24 @@ test('the many keys of a lease are not kept in memory, and each reading yields t
   const second = await read()
   expect([first.map(String), second.map(String)]).toEqual([keys, keys])
   expect(second[0] === first[0]).toBe(false)
+})
+
+test('a prefetch does not keep a large value from every region', async () => {
+  const { store } = world
+  const keys = ['a', 'h', 'q'].map(b)
+  await world.finish(Promise.all(keys.map(key => store.put({ key, value: Buffer.alloc(600_000) }))))
+  const view = new RoutedView(store.routing.router, { revision: store.revision })
+  await world.finish(view.prefetch(keys))
+  const ask = vi.spyOn(store.routing.router, 'ask')
+  const versions = await world.finish(Promise.all(keys.map(key => view.get(key))))
+  expect(versions.map(version => version?.key)).toEqual(keys)
+  expect(ask.mock.calls.filter(([, { read }]) => read)).toHaveLength(2)
+})
+
+test('many overlapping ranges of a transaction are routed as one', () => {
+  const compare = times(10, () => ['ce', 'ad', 'bc', 'x\0', 'yz'])
+    .flat()
+    .map(([from, to]) => completeMessage(Compare, { key: b(from!), rangeEnd: b(to!) }))
+  const { reads } = footprintOf({ compare, success: [], failure: [] })
+  expect(reads).toEqual([{ from: b('a'), to: b('e') }, { from: b('x') }])
 })

@@ -3,11 +3,13 @@
  * from their new region: a hand-over copies the history too.
  */
 import type { RpcCaller } from '../../base/rpc.ts'
+import { forEachConcurrently } from '../../base/semaphore.ts'
 import type { EncodableMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { requireCaller } from '../errors.ts'
 import type { Piece } from '../machine/region-map.ts'
 import { EventType } from '../messages.ts'
 import { type ChangePlace, nameOf, restOf, type Span, spanOf } from '../mvcc/keys.ts'
+import { sizeOf } from '../mvcc/range.ts'
 import { hullOf } from '../mvcc/spans.ts'
 import type { ChunkOptions, Version, View } from '../mvcc/view.ts'
 import type { KvEvent } from '../mvcc/write-set.ts'
@@ -33,7 +35,11 @@ export interface PlacedEvent extends KvEvent, ChangePlace {
 /** Yields the same keys at each call. */
 export type KeyListing = () => AsyncIterable<Buffer[]> | Iterable<Buffer[]>
 
-/** Memory for what a view keeps of its reads. */
+/** Number of regions that a prefetch or a count asks at the same time. */
+const FAN_OUT_MAX = 8
+/** Size of the prefetched versions from which a view keeps no further page. */
+const PREFETCHED_BYTES_MAX = 512 << 10
+/** Memory for the listed keys of a lease. */
 const KEPT_BYTES_MAX = 128 << 10
 /** The heap of a key apart from its bytes. */
 const KEY_OVERHEAD_BYTES = 100
@@ -43,18 +49,19 @@ export class RoutedView implements View {
   readonly #moment: Moment
   /** The keys that `prefetch` has read. */
   readonly #known = new Map<string, Version | undefined>()
+  #knownBytes = 0
 
   constructor(router: Router, moment: Moment) {
     this.#router = router
     this.#moment = moment
   }
 
-  /** Reads single keys with one request for each region. `get` reads those for which a page has no room. */
+  /** Reads single keys with one request for each region. `get` reads those for which there is no room. */
   prefetch(keys: readonly Buffer[]): Promise<void> {
     return this.#router.repeat(async () => {
       const map = await this.#router.map()
       const groups = Map.groupBy(keys, key => map.ownerOf(key).region)
-      await Promise.all(Array.from(groups, ([region, some]) => this.#fetch(region, some)))
+      await forEachConcurrently(FAN_OUT_MAX, groups, ([region, some]) => this.#fetch(region, some))
     })
   }
 
@@ -79,8 +86,12 @@ export class RoutedView implements View {
   count(span: Span): Promise<number> {
     return this.#router.repeat(async () => {
       const pieces = (await this.#router.map()).cut(span)
-      const pages = await Promise.all(pieces.map(piece => this.#read(piece, { count: true })))
-      return pages.reduce((sum, { count }) => sum + count, 0)
+      let sum = 0
+      await forEachConcurrently(FAN_OUT_MAX, pieces, async piece => {
+        const { count } = await this.#read(piece, { count: true })
+        sum += count
+      })
+      return sum
     })
   }
 
@@ -154,7 +165,11 @@ export class RoutedView implements View {
   }
 
   async #fetch(region: number, keys: readonly Buffer[]): Promise<void> {
+    const isFull = () => this.#knownBytes >= PREFETCHED_BYTES_MAX
+    if (isFull()) return
     const { versions, count } = await this.#readKeys(region, keys)
+    if (isFull()) return
+    this.#knownBytes += versions.reduce((bytes, version) => bytes + sizeOf(version), 0)
     for (const key of keys.slice(0, count)) this.#known.set(nameOf(key), undefined)
     for (const version of versions) this.#known.set(nameOf(version.key), version)
   }
