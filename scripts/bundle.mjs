@@ -16,6 +16,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { build } from 'rolldown'
+import { minifySync } from 'rolldown/utils'
 import { bundleConsole } from './bundle-console.mjs'
 import { entryPoints, programs, standalonePrograms } from './entry-points.mjs'
 import { writeLicenses } from './licenses.mjs'
@@ -159,6 +160,19 @@ const withAsn1Copy = {
   renderChunk: code => code.replace('("asn1js")', '("./asn1js.cjs")'),
 }
 
+/** The package contains the S3 library twice. Its functions and classes keep their names for stack traces. */
+const smallS3Library = {
+  name: 'small-s3-library',
+  generateBundle(_, files) {
+    const chunk = Object.values(files).find(({ name }) => name === 's3-library')
+    const mangle = { toplevel: false, keepNames: true }
+    const small = { compress: false, mangle, codegen: { removeWhitespace: true, asciiOnly: true } }
+    const { code, errors } = minifySync(chunk.fileName, chunk.code, small)
+    if (errors.length > 0) throw new Error(errors[0].message)
+    chunk.code = code
+  },
+}
+
 function bundleAsn1Copy(folder) {
   const output = { file: join(folder, 'commonjs', 'asn1js.cjs'), format: 'cjs', strict: true, ...lean }
   return build({ ...options, input: fileURLToPath(import.meta.resolve('asn1js')), output })
@@ -172,7 +186,7 @@ export async function bundle(folder) {
       format: 'esm',
       chunkFileNames: 'parts/[name].js',
       banner: firstInEntryPoints('import "./node-version.js";'),
-      plugins: [lazyBuiltins],
+      plugins: [lazyBuiltins, smallS3Library],
     },
   }
   const commonjs = {
@@ -189,7 +203,7 @@ export async function bundle(folder) {
       chunkFileNames: '[name].cjs',
       // jest supports `import()` only if Node runs with `--experimental-vm-modules`.
       dynamicImportInCjs: false,
-      plugins: [beyondModuleMocks, withAsn1Copy],
+      plugins: [beyondModuleMocks, withAsn1Copy, smallS3Library],
     },
   }
   const [{ output }, asn1] = await Promise.all([
