@@ -31,3 +31,26 @@ test('small reads do not wait while the turn has room', async () => {
   expect(late).toBeInstanceOf(Promise)
   await late
 })
+
+test.each([50, 500])('only a few of %i reads hold a large value at the same time', async length => {
+  const scheduler = new ReadScheduler(nextTurn)
+  let [holders, holdersMax] = [0, 0]
+  const read = async () => {
+    await scheduler.begin()
+    holdersMax = Math.max(holdersMax, ++holders)
+    await scheduler.visit(512)
+    await scheduler.encode(1 << 20)
+    holders--
+  }
+  await read()
+  await Promise.all(Array.from({ length }, read))
+  expect(holdersMax).toBeLessThanOrEqual(4)
+})
+
+test('small reads share turns again soon after a large answer', async () => {
+  let turns = 0
+  const scheduler = new ReadScheduler(() => nextTurn().then(() => void turns++))
+  await scheduler.encode(1 << 20)
+  await Promise.all(Array.from({ length: 320 }, () => scheduler.begin()))
+  expect(turns).toBeLessThan(25)
+})

@@ -12,6 +12,10 @@ import { Queue } from '../../base/queue.ts'
 const TURN_BYTES = 1 << 20
 /** Lowest price of a read, in bytes. So at most 32 reads begin in one turn. */
 const READ_PRICE_MIN = TURN_BYTES / 32
+/** The share of a turn that new reads get in any case. With more, they would begin faster than they end. */
+const NEW_READS_BYTES = TURN_BYTES / 4
+/** Small reads report no answer, so each read that had to wait lowers the expected size by this factor. */
+const EXPECTATION_DECAY = 0.9
 /** Price of an entry that a read has visited. */
 const ENTRY_PRICE = TURN_BYTES / 2_048
 
@@ -27,6 +31,8 @@ export class ReadScheduler {
   /** Reads that have begun, and wait to go on. */
   readonly #begun = new Queue<Waiting>()
   #spent = 0
+  /** What the next new read has saved up for going first. */
+  #credit = 0
   /** Expected size of the next answer. */
   #expectedBytes = 0
   #isRunning = false
@@ -38,7 +44,7 @@ export class ReadScheduler {
 
   /** Returns undefined if a read may begin now. Otherwise returns a promise that resolves when it may. */
   begin(): Promise<void> | undefined {
-    return this.#pay(Math.max(READ_PRICE_MIN, this.#expectedBytes), this.#new)
+    return this.#pay(this.#beginPrice, this.#new)
   }
 
   /** Like `begin`, for going on after a read has visited some entries. */
@@ -51,6 +57,10 @@ export class ReadScheduler {
     // Large answers are often followed by others, also if there are small ones in between.
     this.#expectedBytes = Math.min(TURN_BYTES, Math.max(bytes, this.#expectedBytes / 2))
     return this.#pay(bytes, this.#begun)
+  }
+
+  get #beginPrice(): number {
+    return Math.max(READ_PRICE_MIN, this.#expectedBytes)
   }
 
   #pay(price: number, queue: Queue<Waiting>): Promise<void> | undefined {
@@ -67,15 +77,22 @@ export class ReadScheduler {
       await this.#pause()
       this.#spent = 0
       // Reads that have begun hold memory, so they go first. But a long one must not hold up all others.
-      this.#serve(this.#new.shift())
-      while (this.#spent < TURN_BYTES && this.#begun.length > 0) this.#serve(this.#begun.shift())
-      while (this.#spent < TURN_BYTES && this.#new.length > 0) this.#serve(this.#new.shift())
+      this.#credit = Math.min(TURN_BYTES, this.#credit + NEW_READS_BYTES)
+      if (this.#new.length > 0 && this.#credit >= this.#beginPrice) this.#serveNew()
+      while (this.#spent < TURN_BYTES && this.#begun.length > 0) this.#serve(this.#begun.shift()!)
+      while (this.#spent < TURN_BYTES && this.#new.length > 0) this.#serveNew()
     } while (this.#spent > 0)
     this.#isRunning = false
   }
 
-  #serve(next: Waiting | undefined): void {
-    if (!next) return
+  /** The answers may have grown since the read has arrived, so it pays the present price. */
+  #serveNew(): void {
+    this.#credit = 0
+    this.#serve({ ...this.#new.shift()!, price: this.#beginPrice })
+    this.#expectedBytes *= EXPECTATION_DECAY
+  }
+
+  #serve(next: Waiting): void {
     this.#spent += next.price
     next.resolve()
   }
