@@ -13,7 +13,7 @@ import { decodeStored, encodeMessage } from '../../protocol/protobuf/protobuf-me
 import type { Operation } from '../../storage/engine.ts'
 import { KvError } from '../errors.ts'
 import type { TxnRequest } from '../messages.ts'
-import { footprintOf, writesOf } from '../mvcc/footprint.ts'
+import { footprintOf, writeIn, writesOf } from '../mvcc/footprint.ts'
 import {
   ALL_LEASED,
   EVERYTHING,
@@ -26,7 +26,7 @@ import {
   type Span,
   spanOf,
 } from '../mvcc/keys.ts'
-import { contains, hullOf, intersect, overlaps, spanFrom, storedSpan } from '../mvcc/spans.ts'
+import { contains, hullOf, overlaps, spanFrom, storedSpan } from '../mvcc/spans.ts'
 import { Transaction } from '../mvcc/transaction.ts'
 import { chunksOf, type EngineReader } from '../mvcc/view.ts'
 import type { WriteSet } from '../mvcc/write-set.ts'
@@ -48,8 +48,6 @@ export interface Applying {
   deleteLeased(lease: bigint, span: Span): Promise<void>
 }
 
-const NO_END = Buffer.alloc(0)
-const TO_THE_END = Buffer.of(0)
 /** A region with this many locks lets further transactions wait. */
 const LOCKS_MAX = 1_000
 
@@ -135,14 +133,7 @@ export async function applyResolve(resolve: Resolve, at: Applying): Promise<Effe
 
 /** Carries out the puts and deletions of a transaction, as far as they are in a span. */
 async function writeShare(txn: TxnRequest, { branches }: Resolve, span: Span, at: Applying): Promise<void> {
-  const steps = [...writesOf(txn, branches.values())].flatMap(operation => {
-    const { put, deleteRange } = operation
-    if (put) return isIn(put.key, span) ? { ...operation, put: { ...put, prevKv: false } } : []
-    const inside = intersect(spanOf(deleteRange!.key, deleteRange!.rangeEnd), span)
-    if (!inside) return []
-    const rangeEnd = deleteRange!.rangeEnd.length === 0 ? NO_END : (inside.to ?? TO_THE_END)
-    return { ...operation, deleteRange: { key: inside.from, rangeEnd, prevKv: false } }
-  })
+  const steps = [...writesOf(txn, branches.values())].flatMap(write => writeIn(write, span) ?? [])
   await new Transaction({ ...at, revisions: at.state }).run({ succeeded: true, steps })
 }
 

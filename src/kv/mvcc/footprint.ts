@@ -2,13 +2,15 @@
  * Finds the keys that a transaction can touch. A request names all of them, so a transaction across regions
  * can lock first, and is then evaluated once. Pure.
  */
-import { decodeStored } from '../../protocol/protobuf/protobuf-message.ts'
-import { CompareTarget, type RequestOp, TxnRequest } from '../messages.ts'
-import { type Span, spanOf } from './keys.ts'
-import { unionOf } from './spans.ts'
+import { completeMessage, decodeStored, encodeMessage } from '../../protocol/protobuf/protobuf-message.ts'
+import { CompareTarget, RequestOp, TxnRequest } from '../messages.ts'
+import { isIn, type Span, spanOf } from './keys.ts'
+import { intersect, unionOf } from './spans.ts'
 import type { Plan } from './transaction-plan.ts'
 
 const NO_END = Buffer.alloc(0)
+const TO_THE_END = Buffer.of(0)
+const NO_OPERATION = completeMessage(RequestOp, {})
 /** More ranges than this are merged, because each may be cut into a piece for every region. */
 const RANGES_MAX = 8
 
@@ -67,4 +69,28 @@ export function* writesOf(txn: TxnRequest, branches: Iterator<boolean>): Iterabl
     if (operation.put ?? operation.deleteRange) yield operation
     else if (operation.txn) yield* writesOf(decodeStored(TxnRequest, operation.txn), branches)
   }
+}
+
+/** Returns the part of a put or a deletion that is in a span, without the request for previous versions. */
+export function writeIn({ put, deleteRange }: RequestOp, span: Span): RequestOp | undefined {
+  if (put) return isIn(put.key, span) ? { ...NO_OPERATION, put: { ...put, prevKv: false } } : undefined
+  const inside = intersect(spanOf(deleteRange!.key, deleteRange!.rangeEnd), span)
+  if (!inside) return undefined
+  const rangeEnd = deleteRange!.rangeEnd.length === 0 ? NO_END : (inside.to ?? TO_THE_END)
+  return { ...NO_OPERATION, deleteRange: { key: inside.from, rangeEnd, prevKv: false } }
+}
+
+/**
+ * Returns what a region must store of a transaction: the writes in its span. All nested transactions stay, so
+ * that `writesOf` takes the same branches.
+ */
+export function shareOf({ success, failure }: TxnRequest, span: Span): TxnRequest {
+  const share = (operation: RequestOp): RequestOp | [] => {
+    const { range, put, deleteRange, txn } = operation
+    if (range) return []
+    if (put ?? deleteRange) return writeIn(operation, span) ?? []
+    if (!txn) return []
+    return { ...NO_OPERATION, txn: encodeMessage(TxnRequest, shareOf(decodeStored(TxnRequest, txn), span)) }
+  }
+  return { compare: [], success: success.flatMap(share), failure: failure.flatMap(share) }
 }

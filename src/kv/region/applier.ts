@@ -15,6 +15,8 @@ export interface ApplierOptions {
   log: RegionLog
   machine: Machine
   clock: Clock
+  /** Resolves when the next slice may begin. */
+  pause: () => Promise<void>
   onApplied: (command: Command, outcome: Applied, logged: LoggedCommand) => void
   /** Called when the machine has written a part of a large command. */
   onPart: (logged: LoggedCommand) => void
@@ -117,13 +119,10 @@ export class Applier {
    * the other brokers could take this one for lost.
    */
   #rest(): Promise<void> | undefined {
-    const { clock } = this.#options
+    const { clock, pause } = this.#options
     if (clock.mono() - this.#sliceBegan < SLICE_MS) return undefined
-    return new Promise(resolve => {
-      clock.soon(() => {
-        this.#sliceBegan = clock.mono()
-        resolve()
-      })
+    return pause().then(() => {
+      this.#sliceBegan = clock.mono()
     })
   }
 

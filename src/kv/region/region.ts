@@ -1,8 +1,9 @@
 /**
  * One replica of the store: applies the commands of its log, and lets callers propose commands and read.
  *
- *     propose ─► log (the leader, then a majority) ─► apply, on every replica ─► the answer, where it was proposed
- *     read    ─► ask the leader how far the log is committed ─► wait until that is applied here ─► the engine
+ *     propose ─► log (the leader, then a majority) ─► apply, on every replica ─► the answer, where it was
+ * proposed read    ─► ask the leader how far the log is committed ─► wait until that is applied here ─► the
+ * engine
  *
  * Invariants:
  * - Commands are applied one after another, in the order of the log.
@@ -146,6 +147,7 @@ export class Region {
     this.#applier = new Applier({
       ...options,
       machine,
+      pause: () => this.pause(),
       onApplied: (command, outcome, logged) => this.#applied(command, outcome, logged),
       onPart: ({ origin }) => {
         this.#longCaller ??= this.#takeCaller(origin)
@@ -171,8 +173,8 @@ export class Region {
    * room, or until `signal` ends it.
    */
   static async open(options: RegionOptions, signal?: AbortSignal): Promise<Region> {
-    const { engine, log, clock } = options
-    const { pause = () => nextTurn(clock) } = options
+    const { engine, log } = options
+    const pause = () => pauseOf(options)
     const region = new Region(options, await Machine.open(engine, log.incarnation, pause))
     const close = () => void region.close()
     signal?.addEventListener('abort', close)
@@ -265,7 +267,7 @@ export class Region {
 
   /** Resolves after the broker has served other clients. Long reads wait for this now and then. */
   pause(): Promise<void> {
-    return nextTurn(this.#options.clock)
+    return pauseOf(this.#options)
   }
 
   /** Writes a command to the log. Resolves with its outcome when this replica has applied it. */
@@ -460,4 +462,8 @@ export class Region {
     void this.close()
     this.#options.onFailed?.(error)
   }
+}
+
+function pauseOf({ pause, clock }: RegionOptions): Promise<void> {
+  return pause?.() ?? nextTurn(clock)
 }

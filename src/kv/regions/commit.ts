@@ -19,7 +19,7 @@ import type { Decide, Decision, Prepare } from '../machine/shard-messages.ts'
 import type { Result } from './messages.ts'
 import { type Router, requireSuccess, TIMEOUT_MS } from './router.ts'
 
-type NewPrepare = EncodableMessage<typeof Prepare>
+export type NewPrepare = EncodableMessage<typeof Prepare>
 
 /** Time after which the locks of a first attempt are settled. A slow one gets more the next time. */
 const PATIENCE_MS = 2_000
@@ -154,12 +154,14 @@ export class Attempt {
   async #prepareIn(region: number, prepare: NewPrepare, yieldsBelow: number): Promise<Result> {
     const { router, nodeId } = this.#commits
     const lock = { ...prepare.lock, id: this.id, age: this.#age, nodeId, patienceMs: this.#patienceMs }
-    const sent = router.proposePatiently(
-      region,
-      router.encode({ prepare: { ...prepare, lock } }),
-      this.#age,
-      yieldsBelow,
-    )
+    const send = () =>
+      router.proposePatiently(
+        region,
+        router.encode({ prepare: { ...prepare, lock } }),
+        this.#age,
+        yieldsBelow,
+      )
+    const sent = router.turns.pause()?.then(send) ?? send()
     this.#locked.set(
       region,
       sent.catch(() => {}),

@@ -46,8 +46,8 @@ export const Read = {
   /** Single keys in the span. */
   keys: repeated(bytes(6)),
   count: bool(7),
-  /** The changes from a place on, up to `revision`. */
-  changes: message(8, { modRevision: int64(1), change: int64(2), hasPrevious: bool(3) }),
+  /** The changes from a place on, up to `revision`. Only a single change may exceed `bytesMax`. */
+  changes: message(8, { modRevision: int64(1), change: int64(2), hasPrevious: bool(3), bytesMax: int64(4) }),
   /** The keys of a lease. */
   lease: id64(9),
 }

@@ -2,13 +2,13 @@
 import { beforeEach, expect, test, vi } from 'vitest'
 import { MemoryRegions } from '../../../test/support/memory-regions.ts'
 import { nextTurn } from '../../base/clock.ts'
-import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'
+import { completeMessage, encodeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { findBlocker } from '../machine/locks.ts'
 import { Lock } from '../machine/shard-messages.ts'
-import { Compare, CompareResult, PutRequest, RequestOp } from '../messages.ts'
+import { Compare, CompareResult, PutRequest, RequestOp, TxnRequest } from '../messages.ts'
 import { footprintOf } from '../mvcc/footprint.ts'
 import { spanOf } from '../mvcc/keys.ts'
-import { storedSpan } from '../mvcc/spans.ts'
+import { ALL_KEYS, storedSpan } from '../mvcc/spans.ts'
 import { LockQueue } from './lock-queue.ts'
 import { RoutedView } from './routed-reads.ts'
 
@@ -146,3 +146,36 @@ test('many overlapping ranges of a transaction are routed as one', () => {
   const { reads } = footprintOf({ compare, success: [], failure: [] })
   expect(reads).toEqual([{ from: b('a'), to: b('e') }, { from: b('x') }])
 })
+
+test('each region stores only its own writes of a transaction', async () => {
+  const prepared: string[] = []
+  world.intercept(
+    ({ command }) => void (command?.prepare && prepared.push(`${footprintOf(command.prepare.txn!).keys}`)),
+    serve => serve(),
+  )
+  const nest = (txn: Partial<TxnRequest>) =>
+    completeMessage(RequestOp, { txn: encodeMessage(TxnRequest, txn) })
+  const compare = [completeMessage(Compare, { key: b('h'), result: CompareResult.GREATER })]
+  const success = [
+    nest({ success: [putOf('h')] }),
+    nest({ compare, success: [putOf('q')], failure: [putOf('r')] }),
+  ]
+  await world.finish(world.store.transact({ success }))
+  expect(prepared).toEqual(['h', 'q,r'])
+  const { kvs } = await world.finish(world.store.range({ key: b('a'), rangeEnd: b('z') }))
+  expect(kvs!.map(({ key }) => `${key}`)).toEqual(['h', 'r'])
+})
+
+test.each([50_000, 600_000])(
+  'changes of %i bytes are merged in parts that do not grow with the regions',
+  async bytes => {
+    const keys = times(Math.ceil(1.8e6 / bytes), at => `${'qah'[at % 3]}${at}`)
+    for (const key of keys) await world.finish(world.store.put({ key: b(key), value: Buffer.alloc(bytes) }))
+    const view = new RoutedView(world.store.routing.router, { revision: world.store.revision })
+    const parts = await world.finish(
+      Array.fromAsync(view.changes(ALL_KEYS, { modRevision: 2, change: 0 }, false)),
+    )
+    expect(parts.flat().map(({ key }) => `${key}`)).toEqual(keys)
+    expect(Math.max(...parts.map(({ length }) => length * bytes))).toBeLessThanOrEqual(600_000)
+  },
+)

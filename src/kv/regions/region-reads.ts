@@ -117,6 +117,7 @@ async function readVersions(
 
 async function readChanges(history: History, state: State, read: Read, span: Span): Promise<SizedPage> {
   const from = read.changes!
+  const bytesMax = Math.min(from.bytesMax, PAGE_BYTES)
   // A compaction takes nothing from a reader who has the last change of a quiet region.
   if (from.modRevision > state.shard!.changedRevision) return {}
   if (from.modRevision < state.compactedRevision) throw new KvError('COMPACTED')
@@ -125,10 +126,12 @@ async function readChanges(history: History, state: State, read: Read, span: Spa
   for await (const listed of history.changes(from, read.revision)) {
     for (const change of listed) {
       if (!isIn(change.key, span)) continue
-      if (bytes >= PAGE_BYTES) return { bytes, changes, hasMore: true }
+      if (bytes >= bytesMax) return { bytes, changes, hasMore: true }
       const event = await history.eventOf(change, from.hasPrevious)
-      changes.push({ ...event, change: change.change })
       bytes += sizeOfEvent(event)
+      // On the reader's broker, any change of a page keeps the whole page in memory.
+      if (bytes > bytesMax && changes.length > 0) return { bytes, changes, hasMore: true }
+      changes.push({ ...event, change: change.change })
     }
   }
   return { bytes, changes }

@@ -40,7 +40,7 @@ import { Oracle } from './oracle.ts'
 import { REPORT_MS } from './policy.ts'
 import { RegionMeter } from './region-meter.ts'
 import { readPage } from './region-reads.ts'
-import { requireSuccess } from './router.ts'
+import { LARGE_REQUEST_BYTES, requireSuccess } from './router.ts'
 import { Stamper } from './stamper.ts'
 
 export interface RegionServerOptions {
@@ -63,8 +63,6 @@ export interface RegionServerOptions {
 
 type NewResult = EncodableMessage<typeof Result>
 
-/** A request of this size may contain hundreds of operations, so it is decoded in its turn. */
-const LARGE_REQUEST_BYTES = 1 << 10
 /** Time between two looks at the locks. */
 const SETTLE_MS = 100
 /** Time after which a poll is answered although nothing has changed. */

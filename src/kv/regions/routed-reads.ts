@@ -6,6 +6,7 @@ import type { RpcCaller } from '../../base/rpc.ts'
 import { forEachConcurrently } from '../../base/semaphore.ts'
 import type { EncodableMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { requireCaller } from '../errors.ts'
+import { sizeOf as sizeOfEvent } from '../machine/history.ts'
 import type { Piece } from '../machine/region-map.ts'
 import { EventType } from '../messages.ts'
 import { type ChangePlace, nameOf, restOf, type Span, spanOf } from '../mvcc/keys.ts'
@@ -24,7 +25,7 @@ export interface Moment extends Pick<NewRead, 'ownChanges' | 'ownLock'> {
   /** Whether scans may leave out the values. */
   readonly keysOnly?: boolean
   /** Reads throw once this client has gone. */
-  readonly caller?: RpcCaller | undefined
+  readonly caller?: Pick<RpcCaller, 'hasGone'> | undefined
 }
 
 /** A change with its place in its revision. */
@@ -35,12 +36,12 @@ export interface PlacedEvent extends KvEvent, ChangePlace {
 /** Yields the same keys at each call. */
 export type KeyListing = () => AsyncIterable<Buffer[]> | Iterable<Buffer[]>
 
-/** Number of regions that a prefetch or a count asks at the same time. */
+/** Number of regions that one read asks at the same time. */
 const FAN_OUT_MAX = 8
-/** Size of the prefetched versions from which a view keeps no further page. */
-const PREFETCHED_BYTES_MAX = 512 << 10
+/** Size of the prefetched versions, or of the merged changes, from which a view keeps no more. */
+const KEPT_BYTES_MAX = 512 << 10
 /** Memory for the listed keys of a lease. */
-const KEPT_BYTES_MAX = 128 << 10
+const LISTED_BYTES_MAX = 128 << 10
 /** The heap of a key apart from its bytes. */
 const KEY_OVERHEAD_BYTES = 100
 
@@ -109,7 +110,7 @@ export class RoutedView implements View {
     let bytes = 0
     for await (const keys of this.keysOf(lease, span)) {
       for (const key of keys) bytes += key.length + KEY_OVERHEAD_BYTES
-      if (bytes > KEPT_BYTES_MAX) return this.#scanKeysOf.bind(this, lease, span)
+      if (bytes > LISTED_BYTES_MAX) return this.#scanKeysOf.bind(this, lease, span)
       pages.push(keys)
     }
     return () => pages
@@ -118,16 +119,9 @@ export class RoutedView implements View {
   /** Yields the changes of a span from a place on, up to the revision of the view, in their order. */
   async *changes(span: Span, from: ChangePlace, hasPrevious: boolean): AsyncIterable<readonly PlacedEvent[]> {
     for (let next: ChangePlace | undefined = from; next; ) {
-      const changes = { ...next, hasPrevious }
-      const pages: readonly Page[] = await this.#router.repeat(async () => {
-        const pieces = (await this.#router.map()).cut(span)
-        return Promise.all(pieces.map(piece => this.#read(piece, { changes })))
-      })
-      // After the last change of a full page, its region may have some that come before those of the others.
-      const ends = pages.flatMap(page => (page.hasMore ? placed(page.changes.at(-1)!) : []))
-      const [last] = ends.sort(byPlace)
-      const events = pages.flatMap(page => page.changes.map(placed)).sort(byPlace)
-      if (events.length > 0) yield last ? events.filter(one => byPlace(one, last) <= 0) : events
+      const place: ChangePlace = next
+      const { events, last } = await this.#router.repeat(() => this.#mergeChanges(span, place, hasPrevious))
+      if (events.length > 0) yield events
       next = last && { modRevision: last.modRevision, change: last.change + 1 }
     }
   }
@@ -159,13 +153,36 @@ export class RoutedView implements View {
       }))
   }
 
+  /** Returns the first changes of all regions of a span. `last` is set if more may follow it. */
+  async #mergeChanges(span: Span, from: ChangePlace, hasPrevious: boolean) {
+    const pieces = (await this.#router.map()).cut(span)
+    const changes = { ...from, hasPrevious, bytesMax: Math.ceil(KEPT_BYTES_MAX / pieces.length) }
+    let events: PlacedEvent[] = []
+    let last: ChangePlace | undefined
+    await forEachConcurrently(FAN_OUT_MAX, pieces, async piece => {
+      const page = await this.#read(piece, { changes })
+      const own = page.changes.map(placed)
+      events = [...events, ...own].sort(byPlace)
+      let bytes = 0
+      const end = events.findIndex(event => {
+        bytes += sizeOfEvent(event)
+        // After the last change of a full page, its region may have some that come before those of others.
+        return event === last || (page.hasMore && event === own.at(-1)) || bytes >= KEPT_BYTES_MAX
+      })
+      if (end < 0) return
+      last = events[end]
+      events.length = end + 1
+    })
+    return { events, last }
+  }
+
   async *#scanKeysOf(lease: bigint, span: Span): AsyncIterable<Buffer[]> {
     for await (const versions of this.scan(span))
       yield versions.filter(version => version.lease === lease).map(({ key }) => key)
   }
 
   async #fetch(region: number, keys: readonly Buffer[]): Promise<void> {
-    const isFull = () => this.#knownBytes >= PREFETCHED_BYTES_MAX
+    const isFull = () => this.#knownBytes >= KEPT_BYTES_MAX
     if (isFull()) return
     const { versions, count } = await this.#readKeys(region, keys)
     if (isFull()) return
@@ -202,6 +219,8 @@ export class RoutedView implements View {
   }
 
   async #read({ region, span }: Piece, read: NewRead): Promise<Page> {
+    // Each region has a budget of its own, so a scan could go through all of them in one turn.
+    if (!read.keys) await this.#router.turns.pause()
     requireCaller(this.#moment.caller)
     return (await this.#router.ask(region, { read: { ...this.#moment, ...read, span } })).page!
   }

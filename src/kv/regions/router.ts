@@ -30,6 +30,8 @@ export interface RouterOptions {
 
 /** Time after which a client's request has failed. */
 export const TIMEOUT_MS = 7_000
+/** A request of this size may contain hundreds of operations, so it is decoded and answered in its turn. */
+export const LARGE_REQUEST_BYTES = 1 << 10
 /** Time after which a question to the oracle is asked again. */
 const ORACLE_MS = 1_500
 /** A pause between two attempts grows to this time, and then is this share of the time since the first. */

@@ -22,16 +22,16 @@ import type { RegionMap } from '../machine/region-map.ts'
 import { StoredLease, spanOfLease } from '../machine/root-commands.ts'
 import { type Answer, decodeAnswer, findAnswer } from '../machine/sessions.ts'
 import type { TxnRequest } from '../messages.ts'
-import { branchesOf, type Footprint, footprintOf, writesOf } from '../mvcc/footprint.ts'
+import { branchesOf, type Footprint, footprintOf, shareOf, writesOf } from '../mvcc/footprint.ts'
 import { endingLeaseKey, type Span, spanOf } from '../mvcc/keys.ts'
 import { hullOf } from '../mvcc/spans.ts'
 import { Transaction } from '../mvcc/transaction.ts'
 import { PLAN_LIMITS, Planner } from '../mvcc/transaction-plan.ts'
 import { WriteSet } from '../mvcc/write-set.ts'
 import type { Region } from '../region/region.ts'
-import type { Attempt, Commits } from './commit.ts'
+import type { Attempt, Commits, NewPrepare } from './commit.ts'
 import { RoutedView } from './routed-reads.ts'
-import { type Router, requireSuccess } from './router.ts'
+import { LARGE_REQUEST_BYTES, type Router, requireSuccess } from './router.ts'
 
 /** Time for which the end of a lease waits for its regions. The root's leader then begins again. */
 const LEASE_END_MS = 30_000
@@ -65,6 +65,7 @@ export class Transactions {
     checkAlarms(this.#root.machine.alarms, command)
     const outcome = await this.#route({ command, footprint: footprintOf(command.txn!), caller }, encoded)
     this.#router.note(outcome.revision)
+    if (encoded.length >= LARGE_REQUEST_BYTES) await this.#router.turns.yield()
     return { ...outcome, isRouted: true }
   }
 
@@ -145,12 +146,18 @@ export class Transactions {
     const { txn, session, owner } = command
     await this.#takeTurn(caller)
     const map = await this.#router.map()
-    const prepares = new Map(
-      Array.from(ownersOf(map, footprint), ([region, span]) => {
-        const lock = { ...claimIn(footprint, span), leases: [...new Set(footprint.leases)] }
-        return [region, { lock, span, owner, txn: lock.writes.length > 0 ? txn : undefined }]
-      }),
-    )
+    const leases = [...new Set(footprint.leases)]
+    const prepares = new Map<number, NewPrepare>()
+    for (const [region, span] of ownersOf(map, footprint)) {
+      const lock = { ...claimIn(footprint, span), leases }
+      prepares.set(region, {
+        lock,
+        span,
+        owner,
+        txn: lock.writes.length > 0 ? shareOf(txn!, span) : undefined,
+      })
+      await this.#router.turns.pause()
+    }
     const stamps = (await attempt.prepare(prepares)).map(({ revision }) => revision)
     const now = footprint.readsPast
       ? await this.#router.now()

@@ -8,7 +8,7 @@
  *
  * Invariant: the feed has got every change of the span up to `revision`, in the order of the revisions.
  */
-import { type Clock, nextTurn, pause } from '../../base/clock.ts'
+import { type Clock, pause } from '../../base/clock.ts'
 import { isKvError, KvError } from '../errors.ts'
 import type { Piece, RegionMap } from '../machine/region-map.ts'
 import type { ChangePlace, Span } from '../mvcc/keys.ts'
@@ -55,7 +55,7 @@ export class WatchLane implements ChangeSource {
   }
 
   pause(): Promise<void> {
-    return nextTurn(this.#clock)
+    return this.#router.turns.yield()
   }
 
   async open(): Promise<OpenChanges> {
@@ -77,6 +77,11 @@ export class WatchLane implements ChangeSource {
       })
       await this.#reading
     }
+  }
+
+  /** Ends the reads that are under way. */
+  get hasGone(): boolean {
+    return !this.#isOpen
   }
 
   get #isOpen(): boolean {
@@ -117,13 +122,10 @@ export class WatchLane implements ChangeSource {
 
   /** Yields changes like `RoutedView`, but waits for regions that are down. */
   async *#changes(from: ChangePlace, revision: number): AsyncIterable<readonly PlacedEvent[]> {
+    const view = new RoutedView(this.#router, { revision, caller: this })
     for (let next = from; ; ) {
       try {
-        for await (const events of new RoutedView(this.#router, { revision }).changes(
-          this.#span,
-          next,
-          true,
-        )) {
+        for await (const events of view.changes(this.#span, next, true)) {
           yield events
           next = { modRevision: events.at(-1)!.modRevision, change: events.at(-1)!.change + 1 }
         }
