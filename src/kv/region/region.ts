@@ -1,9 +1,8 @@
 /**
  * One replica of the store: applies the commands of its log, and lets callers propose commands and read.
  *
- *     propose ─► log (the leader, then a majority) ─► apply, on every replica ─► the answer, where it was
- * proposed read    ─► ask the leader how far the log is committed ─► wait until that is applied here ─► the
- * engine
+ *     propose ─► log (the leader, then a majority) ─► apply, on every replica ─► the answer to the proposer
+ *     read    ─► ask the leader how far the log is committed ─► wait until that is applied here ─► the engine
  *
  * Invariants:
  * - Commands are applied one after another, in the order of the log.
