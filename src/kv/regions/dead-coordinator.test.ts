@@ -49,7 +49,8 @@ async function versionsIn({ store }: MemoryRegions): Promise<string> {
 test('a transaction is carried out in both regions or in none', async () => {
   const txn = { success: ['h', 'q'].map(key => ({ put: { key: b(key) } })) }
   const command = encodeCommand({ txn, level: FeatureLevel.REGIONS })
-  const work: Work = (commits, world) => new Transactions(world.regionOf(0), commits).run(command)
+  const work: Work = (commits, world) =>
+    new Transactions(world.regionOf(0), commits, world.clock).run(command)
   const endings = new Set<string>()
   for await (const world of endEachStep(work)) endings.add(await world.finish(versionsIn(world)))
   expect([...endings]).toEqual(['h1,q1', 'h2,q2'])

@@ -187,3 +187,47 @@ test('a broker of an older version, which sets no size, gets a whole page of cha
   const { page } = await world.finish(store.routing.router.ask(1, { read }))
   expect(page!.changes.map(({ kv }) => `${kv!.key}`)).toEqual(['h', 'i'])
 })
+
+/** Grants leases that each have one key. */
+const grantLeases = (prefix: string, ids: readonly bigint[]) =>
+  world.finish(
+    Promise.all(
+      ids.map(async lease => {
+        await world.store.propose({ grant: { lease, ttl: 600 } })
+        await world.store.put({ key: b(`${prefix}${lease}`), lease })
+      }),
+    ),
+  )
+
+test.each([40, 100])('%i leases end in turns, and hold up no lease of another region', async count => {
+  const ids = times(count, at => BigInt(at + 2))
+  await grantLeases('h', ids)
+  await grantLeases('q', [1n])
+  const resumes = ids.map(() =>
+    world.hold('response', ({ region, command }) => region === 1 && command?.prepare),
+  )
+  const revoked = Promise.all(ids.map(lease => world.store.revoke(lease)))
+  await world.waits(revoked, 300)
+  expect(world.store.routing.stats.locks).toBe(32)
+  expect(await world.waits(world.store.revoke(1n))).toBe(false)
+  for (const resume of resumes) resume()
+  await world.finish(revoked)
+  expect((await world.finish(world.store.range(RANGE))).count).toBe(0)
+})
+
+test('a region that is behind does not append the prepares that have waited too long', async () => {
+  const { machine } = world.regionOf(1)
+  const { promise: resumed, resolve: resume } = Promise.withResolvers<void>()
+  const apply = machine.apply.bind(machine)
+  machine.apply = (...command) => resumed.then(() => apply(...command))
+  const { committedEnd } = world.logs[1]!
+  const writes = Promise.all(
+    times(140, at => world.store.transact({ success: [putOf(`h${at}`), putOf(`q${at}`)] })),
+  )
+  await world.waits(writes, 1_500)
+  expect(world.logs[1]!.committedEnd - committedEnd).toBe(128)
+  resume()
+  await world.finish(writes)
+  expect(world.store.routing.stats.retries.aborted).toBe(12)
+  expect((await world.finish(world.store.range(RANGE))).count).toBe(140)
+})

@@ -7,6 +7,7 @@
 
 import { type Clock, type Timer, waitAtMost } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
+import { Semaphore } from '../../base/semaphore.ts'
 import {
   decodeStored,
   type EncodableMessage,
@@ -16,6 +17,7 @@ import { KvError } from '../errors.ts'
 import { decodeCommand } from '../machine/command.ts'
 import { chargeOfTxn, costOf, countsOf } from '../machine/cost.ts'
 import { type Claim, lockable } from '../machine/locks.ts'
+import type { Outcome } from '../machine/machine.ts'
 import { ROOT } from '../machine/region-map.ts'
 import { requireOwned } from '../machine/shard-commands.ts'
 import type { Lock } from '../machine/shard-messages.ts'
@@ -63,6 +65,9 @@ export interface RegionServerOptions {
 
 type NewResult = EncodableMessage<typeof Result>
 
+/** Number of prepares that are on their way through the log, and the time for which a further one waits. */
+const PREPARES_MAX = 128
+const PREPARE_WAIT_MS = 1_000
 /** Time between two looks at the locks. */
 const SETTLE_MS = 100
 /** Time after which a poll is answered although nothing has changed. */
@@ -74,6 +79,7 @@ export class RegionServer {
   readonly #oracle: Oracle
   readonly #stamper: Stamper
   readonly #queue: LockQueue
+  readonly #prepares = new Semaphore(PREPARES_MAX)
   readonly #meter: RegionMeter
   /** The times at which this replica has first seen each lock, by its id. */
   #seenAt = new Map<number, number>()
@@ -156,13 +162,28 @@ export class RegionServer {
       const blockerAge =
         prepare && !isAdmitted && (await this.#queue.findOlder(prepare.lock!, prepare.lock!.age))
       if (blockerAge) return { error: 'LOCKED', result: { blockerAge } }
-      const { refusal, ...outcome } = await this.#stamper.submit(encoded)
+      const { refusal, ...outcome } = await (prepare
+        ? this.#submitPrepare(encoded)
+        : this.#stamper.submit(encoded))
       return { ...outcome, error: refusal }
     } catch (error) {
       return errorOf(error)
     } finally {
       release?.()
     }
+  }
+
+  /**
+   * A command in the log is applied even if its sender has timed out and sent another. So a backlog of
+   * prepares would feed itself, and delay the commands that unlock. It waits here, where it can be refused.
+   */
+  #submitPrepare(encoded: Buffer): Promise<Outcome> {
+    const { clock } = this.#options
+    const endMs = clock.mono() + PREPARE_WAIT_MS
+    return this.#prepares.run(async () => {
+      if (clock.mono() > endMs) throw new KvError('ABORTED')
+      return this.#stamper.submit(encoded)
+    })
   }
 
   async #proposePatiently({

@@ -52,7 +52,7 @@ export class Regions {
     this.router = new Router(options)
     const commits = new Commits(this.router, clock, network.nodeId)
     this.#commits = commits
-    this.transactions = new Transactions(root, commits)
+    this.transactions = new Transactions(root, commits, clock)
     this.admin = new Operations({ ...options, commits })
     this.#janitor = new Janitor({ root, commits, transactions: this.transactions, clock })
     this.add({

@@ -10,7 +10,9 @@
  * A transaction may have thousands of operations. So each step that goes through them waits for its turn, and
  * none begins after the client has gone.
  */
+import type { Clock } from '../../base/clock.ts'
 import type { RpcCaller } from '../../base/rpc.ts'
+import { Semaphore } from '../../base/semaphore.ts'
 import { decodeStored } from '../../protocol/protobuf/protobuf-message.ts'
 import { isKvError, KvError, requireCaller } from '../errors.ts'
 import { checkAlarms } from '../machine/alarms.ts'
@@ -35,6 +37,11 @@ import { LARGE_REQUEST_BYTES, type Router, requireSuccess } from './router.ts'
 
 /** Time for which the end of a lease waits for its regions. The root's leader then begins again. */
 const LEASE_END_MS = 30_000
+/**
+ * Number of leases with the same regions that end at the same time. With many more, their locks would expire
+ * before they are decided, and all would begin again.
+ */
+const LEASE_ENDS_MAX = 32
 
 interface Submitted {
   readonly command: Command
@@ -51,11 +58,15 @@ export class Transactions {
   readonly #root: Region
   readonly #router: Router
   readonly #commits: Commits
+  readonly #clock: Clock
+  /** By the first and last region of the leases, so that a region that is down holds up only its own. */
+  readonly #leaseEnds = new Map<string, Semaphore>()
 
-  constructor(root: Region, commits: Commits) {
+  constructor(root: Region, commits: Commits, clock: Clock) {
     this.#root = root
     this.#router = commits.router
     this.#commits = commits
+    this.#clock = clock
   }
 
   /** Carries out an encoded command with a transaction. */
@@ -71,7 +82,27 @@ export class Transactions {
 
   /** Deletes the keys of a lease that `revoke` has ended. Returns the revision, which has all deletions. */
   async endLease(lease: bigint): Promise<number> {
-    const stored = await this.#root.machine.atOnce(async engine => engine.get(endingLeaseKey(lease)))
+    const stored = await this.#findEnding(lease)
+    if (!stored) return (await this.#router.now()).revision
+    const owners = (await this.#router.map()).ownersOf(spanOfLease(stored)!)
+    const name = `${owners[0]!.region} ${owners.at(-1)!.region}`
+    const ends = this.#leaseEnds.get(name) ?? new Semaphore(LEASE_ENDS_MAX)
+    this.#leaseEnds.set(name, ends)
+    const endMs = this.#clock.mono() + LEASE_END_MS
+    try {
+      return await ends.run(() => this.#deleteKeysOf(lease, endMs - this.#clock.mono()))
+    } finally {
+      if (!ends.isBusy) this.#leaseEnds.delete(name)
+    }
+  }
+
+  #findEnding(lease: bigint): Promise<Buffer | undefined> {
+    return this.#root.machine.atOnce(async engine => engine.get(endingLeaseKey(lease)))
+  }
+
+  async #deleteKeysOf(lease: bigint, timeoutMs: number): Promise<number> {
+    const stored = await this.#findEnding(lease)
+    if (stored && timeoutMs <= 0) throw new KvError('TIMED_OUT')
     const decide = async (attempt: Attempt) => {
       const pieces = (await this.#router.map()).cut(spanOfLease(stored!)!)
       const results = await attempt.prepare(
@@ -89,7 +120,7 @@ export class Transactions {
       return decision!.revision
     }
     try {
-      if (stored) return await this.#commits.run(decide, LEASE_END_MS)
+      if (stored) return await this.#commits.run(decide, timeoutMs)
     } catch (error) {
       if (!isKvError(error, 'LEASE_NOT_FOUND')) throw error // another broker has been faster
     }
