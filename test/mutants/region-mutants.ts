@@ -83,9 +83,9 @@ export const regionMutants: readonly Mutant[] = [
   {
     breaks: 'a resolve goes to the log without a stamp, past commands that wait for theirs',
     file: `${REGIONS}/region-server.ts`,
-    text: 'await this.#stamper.submit(encoded)',
+    text: ': this.#stamper.submit(encoded)',
     instead:
-      'await (decodeCommand(encoded).resolve ? this.region.proposeEncoded(encoded) : this.#stamper.submit(encoded))',
+      ': (decodeCommand(encoded).resolve ? this.region.proposeEncoded(encoded) : this.#stamper.submit(encoded))',
   },
   {
     breaks: 'a lock without a decision is removed, and the horizon stays',
