@@ -14,7 +14,7 @@ import type { AbortedTransaction } from '../log/producers/aborted-transactions.t
 import type { Archive } from './archive.ts'
 import { isPage, type Manifest, type Piece, type Span, spansOf } from './manifest.ts'
 import { indexName, manifestName, pageName, pieceName } from './names.ts'
-import type { PieceIndex } from './piece.ts'
+import { confineAborted, type PieceIndex } from './piece.ts'
 import type { Chunk, PieceCache } from './piece-cache.ts'
 
 /** The offsets of a partition that are read from the bucket. */
@@ -117,6 +117,7 @@ export async function readPlace(cache: PieceCache, place: Place, slice: RemoteSl
   const { buffer, ref } = await cache.read(place.chunk, { position, length: lengthOf(place, end) })
   const intactBytes = intactBytesOf(place, buffer, end)
   if (intactBytes === 0) cache.drop(place.chunk)
+  const partsBefore = slice.parts.length
   addBatches(slice, buffer.subarray(0, intactBytes), from, bytesMax, limit, needsOne)
   if (slice.bytes === bytesBefore) return ref.release()
   slice.refs.push(ref)
@@ -124,9 +125,11 @@ export async function readPlace(cache: PieceCache, place: Place, slice: RemoteSl
   if (!bounds.listsAborted) return
   // An earlier place may have listed a transaction that began there. It has not if its piece was cleaned.
   const listed = new Set(slice.aborted.map(({ lastOffset }) => lastOffset))
-  for (const one of place.index.aborted)
-    if (one.lastOffset >= from && one.firstOffset < slice.nextOffset && !listed.has(one.lastOffset))
-      slice.aborted.push(one)
+  const added = place.index.aborted.filter(
+    one => one.lastOffset >= from && one.firstOffset < slice.nextOffset && !listed.has(one.lastOffset),
+  )
+  for (const one of bytesBefore === 0 ? added : confineAborted(added, from, slice.parts.slice(partsBefore)))
+    slice.aborted.push(one)
 }
 
 /** Returns whether the first block of a place is intact in the bytes of its chunk. */

@@ -12,7 +12,7 @@ import type { TurnBudget } from '../../base/clock.ts'
 import type { LogSettings } from '../log/log-settings.ts'
 import type { Draft } from './draft.ts'
 import type { Piece } from './manifest.ts'
-import { PieceBuilder, type PieceIndex } from './piece.ts'
+import { confineAborted, PieceBuilder, type PieceIndex } from './piece.ts'
 import { readPiece, replacePieces } from './rewrite.ts'
 
 const GROWTH = 4
@@ -77,7 +77,9 @@ export async function mergeRun(draft: Draft, run: readonly Piece[], turns: TurnB
   const byMarker = new Map<number, PieceIndex['aborted'][number]>()
   for (const piece of run) {
     const { blocks, aborted } = await readPiece(draft.archive, piece, turns)
-    for (const one of aborted) byMarker.set(one.lastOffset, one)
+    const added = aborted.filter(one => !byMarker.has(one.lastOffset))
+    for (const one of piece === run[0] ? added : confineAborted(added, piece.startOffset, blocks))
+      byMarker.set(one.lastOffset, one)
     for (const block of blocks) {
       built.add(block)
       await turns.pause()

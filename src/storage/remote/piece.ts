@@ -5,14 +5,22 @@
  *     index     block               block   block              a new block begins after 64 KiB
  *
  * The index also lists every aborted transaction that overlaps the piece, even if its marker comes later. So
- * a read never searches other pieces.
+ * a read never searches other pieces. An entry says nothing about the batches of other pieces.
  *
  * The first batch may begin before the piece's start, and the last one may end before the piece's end.
  */
 import { crc32c } from '../../base/crc32c.ts'
 import { CorruptionError } from '../../base/disk.ts'
 import { decode, encode } from '../../protocol/codec.ts'
-import { batchBytesOf, lastOffsetOf, maxTimestampOf } from '../../protocol/record-batch.ts'
+import {
+  baseOffsetOf,
+  batchBytesOf,
+  batchPositions,
+  isControl,
+  lastOffsetOf,
+  maxTimestampOf,
+  producerIdOf,
+} from '../../protocol/record-batch.ts'
 import { arrayOf, type DecodedOf, int64, message, uint32 } from '../../protocol/schema.ts'
 import { openSealedFile, sealFile } from '../sealed-file.ts'
 
@@ -50,6 +58,32 @@ export function* checkedBlocks(piece: Buffer, { blocks }: PieceIndex, file: stri
       throw new CorruptionError(file, position, 'the checksum of a block is wrong')
     yield block
   }
+}
+
+/**
+ * Prepares aborted transactions for a list that also covers the offsets below `from`, whose pieces do not list
+ * them. Each then begins among `batches`, which follow these offsets, or is left out if it has no records there.
+ *
+ * A restore aborts a transaction that was open in its backup. The adopted pieces lie between its first offset
+ * and that marker, and may have any number of transactions that the same producer has committed.
+ */
+export function confineAborted(
+  aborted: PieceIndex['aborted'],
+  from: number,
+  batches: readonly Buffer[],
+): PieceIndex['aborted'] {
+  const confined = aborted.filter(one => one.firstOffset >= from)
+  const earlier = new Map(aborted.filter(one => one.firstOffset < from).map(one => [one.producerId, one]))
+  for (const part of batches) {
+    for (const at of batchPositions(part)) {
+      if (earlier.size === 0) return confined
+      const one = earlier.get(producerIdOf(part, at))
+      if (!one) continue
+      earlier.delete(one.producerId)
+      if (!isControl(part, at)) confined.push({ ...one, firstOffset: baseOffsetOf(part, at) })
+    }
+  }
+  return confined
 }
 
 /** Collects the batches of a piece. It does not copy them. */

@@ -1,0 +1,65 @@
+/**
+ * Transactions that are open during a backup, or at the end of the bucket that the restored broker adopts.
+ *
+ * @module-tag system
+ */
+import { expect, test } from 'vitest'
+import { backUpHost, type KeptBackup, restoreHost } from '../../../test/support/simulated-restore.ts'
+import { TierScene } from '../../../test/support/tier-scene.ts'
+import { adoptBucket } from '../../client/admin/adoption.ts'
+import { TransactionalProducer } from '../../client/records/transactional-producer.ts'
+
+const settings = { 'transaction.state.log.num.partitions': 1 }
+const play = (story: (scene: TierScene) => Promise<void>) => TierScene.play(story, { settings })
+const backUp = ({ cluster }: TierScene) => backUpHost(cluster.hosts.get(1)!, ['/data'])
+const committed = (scene: TierScene) => scene.consume('orders', 0, 0, { isolation: 'read-committed' })
+
+async function openProducer({ cluster: { client } }: TierScene, transactionalId: string) {
+  await client.requireTopic('orders')
+  const producer = await TransactionalProducer.open(client, { transactionalId, timeoutMs: 600_000 })
+  const write = async (text: string) => {
+    const value = Buffer.from(text)
+    await producer.send('orders', { key: value, value, headers: [], timestamp: client.clock.wall() })
+    await producer.flush()
+  }
+  return { write, commit: () => producer.commit(), abort: () => producer.abort() }
+}
+
+async function startOn({ cluster }: TierScene, backup: KeptBackup): Promise<void> {
+  await restoreHost(cluster.hosts.get(1)!, backup)
+  await cluster.start(1)
+  await cluster.pause(2_000)
+}
+
+test.for(['commit', 'abort'] as const)(
+  'a transaction that was open during the backup keeps its %s, and later ones survive merging and compaction',
+  end =>
+    play(async scene => {
+      await scene.createTopic('orders')
+      const original = await openProducer(scene, 'shop')
+      await original.write('open')
+      const backup = await backUp(scene)
+      await original[end]()
+      const expected = end === 'commit' ? ['open'] : []
+      const commit = async (producer: typeof original, value: string) => {
+        await producer.write(value)
+        await producer.commit()
+        await scene.untilRemote('orders')
+        expected.push(value)
+      }
+      for (const value of 'ab') await commit(original, value)
+      await startOn(scene, backup)
+      await adoptBucket(scene.cluster.client)
+      await scene.untilRemote('orders')
+      await committed(scene) // only with a warm cache does a response span several pieces
+      expect(await committed(scene)).toEqual(expected)
+
+      const successor = await openProducer(scene, 'shop')
+      for (const value of 'cdefgh') await commit(successor, value)
+      await scene.cluster.pause(2_000)
+      expect((await scene.markedManifest('orders'))!.pieces[0]!.endOffset).toBeGreaterThan(1e9)
+      await scene.alter('orders', { 'cleanup.policy': 'compact' })
+      await scene.cluster.pause(5_000)
+      expect(await scene.consume('orders')).toEqual(expected)
+    }),
+)
