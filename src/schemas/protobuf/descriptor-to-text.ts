@@ -7,17 +7,19 @@
 import { isFieldSet } from '@bufbuild/protobuf'
 import * as wkt from '@bufbuild/protobuf/wkt'
 import { optionsToText } from './descriptor-options.ts'
+import { NO_EDITIONS } from './parser.ts'
 import { quote } from './printer.ts'
 
 const FIELD = wkt.FieldDescriptorProtoSchema.field
 
-/** Throws an `Error` if the descriptor contradicts itself. */
+/** Throws an `Error` if the descriptor contradicts itself, or is of an edition. */
 export function descriptorToText(file: wkt.FileDescriptorProto): string {
+  if (file.syntax === 'editions' || file.edition >= wkt.Edition.EDITION_2023) throw new Error(NO_EDITIONS)
   const isProto3 = file.syntax === 'proto3'
   const [publics, weaks] = [new Set(file.publicDependency), new Set(file.weakDependency)]
   const importKind = (index: number) => (publics.has(index) ? 'public' : weaks.has(index) ? 'weak' : '')
   return [
-    isProto3 || file.syntax === 'proto2' ? `syntax = "${file.syntax}";` : '',
+    file.syntax && `syntax = ${quote(file.syntax)};`,
     file.package && `package ${file.package};`,
     ...file.dependency.map((path, index) => `import ${importKind(index)} ${quote(path)};`),
     ...statements(optionsToText(wkt.FileOptionsSchema, file.options)),

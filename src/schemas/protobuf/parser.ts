@@ -29,6 +29,8 @@ import {
   type Service,
 } from './syntax-tree.ts'
 
+export const NO_EDITIONS = 'editions are not supported; use the syntax proto2 or proto3'
+
 /** Throws a `SchemaError` with the line and the column of the first fault. */
 export function parseProto(text: string, budget: Budget): ProtoFile {
   return new Parser(text, budget).file()
@@ -64,7 +66,7 @@ class Parser {
       else if (word === 'package') file.package = this.#ended(scanner.word('the name of the package'))
       else if (word === 'syntax' && isFirst) file.syntax = this.#syntax = this.#syntaxStatement()
       else if (word === 'syntax') scanner.fail('"syntax" must be the first statement')
-      else if (word === 'edition') scanner.fail('editions are not supported; use the syntax proto2 or proto3')
+      else if (word === 'edition') scanner.fail(NO_EDITIONS)
       else scanner.fail(`expected a declaration such as "message", but found "${word.slice(0, 40)}"`)
     }
     return file

@@ -1,3 +1,5 @@
+import { fromJson, type JsonObject, toBinary } from '@bufbuild/protobuf'
+import { FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt'
 import { describe, expect, test } from 'vitest'
 import { Budget, type Checks, SchemaError } from '../format.ts'
 import { importsOf, messageIndexesOf, protobuf } from './protobuf.ts'
@@ -70,6 +72,19 @@ describe('a descriptor', () => {
   test('of generated code is the same as its text after normalization, and only then', () => {
     expect(parse(fromPython).normalized()).toBe(parse(text).normalized())
     expect(parse(fromPython).identity()).not.toBe(parse(text).identity())
+  })
+
+  const descriptorOf = (file: JsonObject) => {
+    const descriptor = fromJson(FileDescriptorProtoSchema, { name: 'a.proto', ...file })
+    return Buffer.from(toBinary(FileDescriptorProtoSchema, descriptor)).toString('base64')
+  }
+
+  test.each([
+    [{ syntax: 'editions', edition: 'EDITION_2023' }, 'editions are not supported'],
+    [{ edition: 'EDITION_2024' }, 'editions are not supported'],
+    [{ syntax: 'proto4' }, 'proto3'],
+  ])('with %j is refused, and not taken for proto2', (file, message) => {
+    expect(() => parse(descriptorOf(file))).toThrow(message)
   })
 
   test('keeps the JSON names that a compiler has added', () => {
