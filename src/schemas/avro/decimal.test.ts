@@ -21,7 +21,6 @@ test.each([
   [fixed, 'fffffffb', '-0.05'],
   [['null', fixed], '0200000096', '1.50'],
   [[fixed, 'double'], '02000000000000f83f', '{"double":1.5}'],
-  [decimal(2, 0), '7b', '"{"'],
   [decimal(2, 3), '41', '"A"'],
   [decimal(2_000_000_000, 2_000_000_000), '41', '"A"'],
 ])('%j: the bytes %s are %s in JSON, and back', (type, hex, json) => {
@@ -35,4 +34,29 @@ test('a decimal is filled up to its scale, but never rounded', () => {
   expect(['1', '1.0', '1.000', '"d"'].map(encode)).toEqual(['64', '64', '64', '64'])
   for (const json of ['1.005', '100', '1e9'])
     expect(() => encode(json)).toThrow('at most 2 digits before its point and 2 after it')
+})
+
+test.each([
+  [decimal(6, 2), '"12.50"'],
+  [decimal(18, 2), '"12.50"'],
+  [decimal(18, 0), '"-100"'],
+  [decimal(200, 2), '"12.50"'],
+  [decimal(6, 2), '"BOI="'],
+  [decimal(6, 2), '""'],
+  [fixed, '"1.50"'],
+  [['null', decimal(18, 2)], '{"bytes":"12.50"}'],
+  [{ type: 'bytes', logicalType: 'big-decimal' }, '"12.50"'],
+])('%j refuses %s, whose bytes would be another number', (type, json) => {
+  expect(() => schemaOf(type).encode(json, [], new Budget())).toThrow('a string means the bytes of a decimal')
+})
+
+test('bytes that exceed the precision are shown as they are', () => {
+  expect(schemaOf(decimal(2, 0)).toJson(Buffer.from('{'), [], new Budget())).toBe('"{"')
+})
+
+test.each([
+  ['float', '1e39'],
+  ['double', '-1e400'],
+])('a %s refuses %s, which would become infinite', (type, json) => {
+  expect(() => schemaOf(type).encode(json, [], new Budget())).toThrow(`in the range of a ${type}`)
 })

@@ -11,6 +11,7 @@ import { doubleOf } from './numbers.ts'
 
 /** The time to convert an integer grows faster than its length. */
 const PRECISION_MAX = 100
+const NUMERAL = /^[-+]?(\d+([.,]\d+)?|\.\d+)(e[-+]?\d+)?$/i
 
 /** Returns undefined if the bytes are no value of a decimal type. */
 export function decimalJson(type: Type, bytes: Buffer): JsonNumber | undefined {
@@ -39,6 +40,18 @@ export function decimalBytes(type: Type, value: Json): string | undefined {
     type.kind === 'fixed' ? type.size : ((integer < 0n ? ~integer : integer).toString(2).length >> 3) + 1
   const hex = BigInt.asUintN(8 * size, integer).toString(16)
   return Buffer.from(hex.padStart(2 * size, '0'), 'hex').toString('latin1')
+}
+
+/**
+ * Returns whether a string for a decimal type is most likely not meant as bytes, which is how Avro's JSON
+ * encoding reads it: `"12.50"` would become 2112952865.76. One or two digits are the bytes of common values.
+ */
+export function isMistakenForBytes(type: Type, text: string): boolean {
+  if (type.kind !== 'bytes' && type.kind !== 'fixed') return false
+  const logicalType = type.properties.get('logicalType')
+  if (logicalType !== 'decimal' && logicalType !== 'big-decimal') return false
+  if (text.length > 2 && NUMERAL.test(text)) return true
+  return digitsOf(type) !== undefined && decimalJson(type, Buffer.from(text, 'latin1')) === undefined
 }
 
 export function digitsOf(type: Type): { precision: number; scale: number } | undefined {

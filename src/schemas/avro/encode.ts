@@ -7,7 +7,7 @@
 import { type Json, JsonNumber, type JsonObject, printJson } from '../../base/json/json-parser.ts'
 import { type Budget, SchemaError } from '../format.ts'
 import { fits, plainBranch, wrappedBranch } from './branches.ts'
-import { decimalBytes, digitsOf } from './decimal.ts'
+import { decimalBytes, digitsOf, isMistakenForBytes } from './decimal.ts'
 import { isValidDefault } from './defaults.ts'
 import { describe, labelOf, quote, type RecordType, type Type, type Union } from './model.ts'
 import { doubleOf } from './numbers.ts'
@@ -16,11 +16,10 @@ const CHOICES_SHOWN = 10
 const KEY: Type = { kind: 'string', properties: new Map() }
 
 export function encode(type: Type, value: Json, budget: Budget): Buffer {
-  // Confluent's serializers omit the length if the whole schema is `"bytes"`.
-  if (type.kind === 'bytes' && fits(type, value))
-    return Buffer.from(decimalBytes(type, value) ?? (value as string), 'latin1')
   const encoder = new Encoder(budget)
   encoder.write(type, value, false)
+  // Confluent's serializers omit the length if the whole schema is `"bytes"`.
+  if (type.kind === 'bytes') return Buffer.from(decimalBytes(type, value) ?? (value as string), 'latin1')
   return encoder.finish()
 }
 
@@ -60,6 +59,9 @@ class Encoder {
       case 'float':
       case 'double': {
         const number = value instanceof JsonNumber ? doubleOf(value) : Number(value)
+        const stored = type.kind === 'float' ? Math.fround(number) : number
+        if (!isDefault && value instanceof JsonNumber && !Number.isFinite(stored))
+          this.#refuse(value, `in the range of a ${type.kind}`)
         const position = this.#reserve(type.kind === 'float' ? 4 : 8)
         if (type.kind === 'float') this.#bytes.writeFloatLE(number, position)
         else this.#bytes.writeDoubleLE(number, position)
@@ -68,6 +70,10 @@ class Encoder {
       case 'string':
       case 'bytes':
       case 'fixed':
+        if (!isDefault && typeof value === 'string' && isMistakenForBytes(type, value))
+          this.#fail(
+            `is ${quote(printJson(value))}, but a string means the bytes of a decimal; send ${expectationOf(type)}`,
+          )
         this.#text(decimalBytes(type, value) ?? (value as string), type.kind)
         break
       case 'enum':
