@@ -106,7 +106,7 @@ export class KvStore {
 
   constructor({ region, regions, limits, space, clock, featureLevel }: KvStoreOptions) {
     this.#responder = new Responder(region.machine)
-    this.#routed = new RoutedResponder(regions, clock)
+    this.#routed = new RoutedResponder(regions)
     this.routing = regions
     this.region = region
     this.limits = limits

@@ -5,7 +5,6 @@
  * revision is compacted while its client reads for more than some seconds.
  */
 
-import { type Clock, nextTurn } from '../../base/clock.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import type { ProtobufFields } from '../../protocol/protobuf/protobuf-message.ts'
 import { type AnyMessage, collect, StreamedMessage } from '../../protocol/protobuf/streamed-message.ts'
@@ -32,21 +31,16 @@ import { afterCommit } from '../regions/router.ts'
 /** Size of a response that is made at once. */
 const SMALL_BYTES = 512 << 10
 const IS_LARGE = new Error('the response must be streamed')
-/** Number of scanned entries after which others are served. */
-const PAUSE_ENTRIES = 2_048
 
 export class RoutedResponder extends OutcomeResponder {
   readonly #regions: Regions
-  readonly #clock: Clock
   readonly #sorting = new Semaphore(2)
-  #visited = 0
   /** The revision of this broker's last write. A local read must see it. */
   writtenRevision = 0
 
-  constructor(regions: Regions, clock: Clock) {
+  constructor(regions: Regions) {
     super()
     this.#regions = regions
-    this.#clock = clock
   }
 
   async range(
@@ -121,7 +115,7 @@ export class RoutedResponder extends OutcomeResponder {
 
   #readerOf(bytesMax: number): Read {
     const { router } = this.#regions
-    const shared = { sorting: this.#sorting, pause: (entries: number) => this.#pause(entries) }
+    const shared = { sorting: this.#sorting, pause: () => router.turns.pause() }
     let bytes = 0
     return async function* (request, ownChanges = 0, meter) {
       const keysOnly = request.keysOnly && request.sortTarget === 0
@@ -133,10 +127,5 @@ export class RoutedResponder extends OutcomeResponder {
         yield part
       }
     }
-  }
-
-  #pause(entries: number): Promise<void> | undefined {
-    this.#visited = (this.#visited % PAUSE_ENTRIES) + entries
-    return this.#visited >= PAUSE_ENTRIES ? nextTurn(this.#clock) : undefined
   }
 }
