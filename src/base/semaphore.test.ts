@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { forEachConcurrently, Semaphore } from './semaphore.ts'
+import { forEachConcurrently, KeyedSemaphore, Semaphore } from './semaphore.ts'
 
 test('processes all items, with no more at a time than the limit', async () => {
   let running = 0
@@ -52,4 +52,18 @@ test('runs waiting tasks in order of arrival, even after a failed one', async ()
     'd begins',
   ])
   expect(log.indexOf('c begins')).toBeGreaterThan(log.indexOf('a ends'))
+})
+
+test('a task waits only for those with its key, also if they fail', async () => {
+  const semaphore = new KeyedSemaphore<string>(1)
+  const begun: string[] = []
+  const first = Promise.withResolvers<void>()
+  const tasks = [
+    semaphore.run('a', () => first.promise),
+    ...['a', 'b'].map(key => semaphore.run(key, async () => void begun.push(key))),
+  ]
+  expect(begun).toEqual(['b'])
+  first.reject(new Error('broken'))
+  await Promise.allSettled(tasks)
+  expect(begun).toEqual(['b', 'a'])
 })

@@ -80,3 +80,36 @@ export class Semaphore {
     return this.#taken === 0 || this.#taken + permits <= this.#count
   }
 }
+
+/** One `Semaphore` for each key. A key takes memory only while it has tasks. */
+export class KeyedSemaphore<Key> {
+  readonly #permitsPerKey: number
+  readonly #semaphores = new Map<Key, Semaphore>()
+
+  constructor(permitsPerKey: number) {
+    this.#permitsPerKey = permitsPerKey
+  }
+
+  async run<T>(key: Key, work: () => Promise<T>, permits = 1): Promise<T> {
+    const waiting = this.acquire(key, permits)
+    if (waiting) await waiting
+    try {
+      return await work()
+    } finally {
+      this.release(key, permits)
+    }
+  }
+
+  /** Takes at least one permit; see `Semaphore.acquire`. */
+  acquire(key: Key, permits: number): Promise<void> | undefined {
+    const semaphore = this.#semaphores.get(key) ?? new Semaphore(this.#permitsPerKey)
+    this.#semaphores.set(key, semaphore)
+    return semaphore.acquire(permits)
+  }
+
+  release(key: Key, permits: number): void {
+    const semaphore = this.#semaphores.get(key)!
+    semaphore.release(permits)
+    if (!semaphore.isBusy) this.#semaphores.delete(key)
+  }
+}

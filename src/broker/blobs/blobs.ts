@@ -7,7 +7,7 @@
  */
 
 import { BufferPool } from '../../base/buffer-pool.ts'
-import { Semaphore } from '../../base/semaphore.ts'
+import { KeyedSemaphore, Semaphore } from '../../base/semaphore.ts'
 import { TurnQueue } from '../../base/turn-queue.ts'
 import type { BlobLog, BlobLogs, BlobMachine } from '../../blob-log/blob-log.ts'
 import { BlobReplica } from '../../blob-log/blob-replica.ts'
@@ -51,7 +51,7 @@ export class Blobs {
   readonly #readSlots = new Semaphore(READS_MAX)
   /** By the id of their topic. */
   readonly #hosted = new Map<string, HostedReplica>()
-  readonly #windows = new Map<number, Semaphore>()
+  readonly #windows = new KeyedSemaphore<number>(WINDOW_BYTES)
   readonly #routes: BlobRoutes = {
     local: topicId => this.#hosted.get(topicId)?.upToDate,
     call: (...call) => this.#call(...call),
@@ -182,10 +182,10 @@ export class Blobs {
     const { peers, nodeId: ownId } = this.#context.cluster
     if (nodeId === ownId) return this.#serve(topicId, request, input)
     const body = encodeRequest(topicId, request, input)
-    const window = this.#windows.get(nodeId) ?? new Semaphore(WINDOW_BYTES)
-    this.#windows.set(nodeId, window)
     const send = () => peers.call(nodeId, PeerMethod.CALL_BLOB_LOG, body, CALL_TIMEOUT_MS)
-    return decodeResponse(await window.run(send, request.type === 'read' ? QUERY_BYTES : body.length))
+    return decodeResponse(
+      await this.#windows.run(nodeId, send, request.type === 'read' ? QUERY_BYTES : body.length),
+    )
   }
 
   #clientOf(topic: Pick<TopicImage, 'name' | 'topicId'>, { idempotent }: BlobMachine): BlobClient {

@@ -9,7 +9,7 @@
 
 import { type Clock, nextTurn, pause } from '../../base/clock.ts'
 import { coalesced } from '../../base/coalesced.ts'
-import { Semaphore } from '../../base/semaphore.ts'
+import { KeyedSemaphore } from '../../base/semaphore.ts'
 import { TurnQueue } from '../../base/turn-queue.ts'
 import { decodeStored, encodeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { isKvError, KvError, type KvErrorName } from '../errors.ts'
@@ -71,7 +71,7 @@ export class Router {
   readonly #sharedAskOracle = coalesced(() => this.#askOracle())
   /** The commands of this turn, for each region. */
   readonly #batches = new Map<number, { commands: Buffer[]; bytes: number; sent: Promise<Response> }>()
-  readonly #scans = new Map<number, Semaphore>()
+  readonly #scans = new KeyedSemaphore<number>(SCANS_MAX)
   isClosed = false
 
   constructor(options: RouterOptions) {
@@ -174,9 +174,7 @@ export class Router {
    * On the leader, they would delay the small reads, and time out. Only a first page can wait for a lock.
    */
   continueScan<T>(region: number, read: () => Promise<T>): Promise<T> {
-    const scans = this.#scans.get(region) ?? new Semaphore(SCANS_MAX)
-    this.#scans.set(region, scans)
-    return scans.run(read)
+    return this.#scans.run(region, read)
   }
 
   encode(command: NewCommand): Buffer {

@@ -12,7 +12,7 @@
  */
 import type { Clock } from '../../base/clock.ts'
 import type { RpcCaller } from '../../base/rpc.ts'
-import { Semaphore } from '../../base/semaphore.ts'
+import { KeyedSemaphore } from '../../base/semaphore.ts'
 import { decodeStored } from '../../protocol/protobuf/protobuf-message.ts'
 import { isKvError, KvError, requireCaller } from '../errors.ts'
 import { checkAlarms } from '../machine/alarms.ts'
@@ -60,7 +60,7 @@ export class Transactions {
   readonly #commits: Commits
   readonly #clock: Clock
   /** By the first and last region of the leases, so that a region that is down holds up only its own. */
-  readonly #leaseEnds = new Map<string, Semaphore>()
+  readonly #leaseEnds = new KeyedSemaphore<string>(LEASE_ENDS_MAX)
 
   constructor(root: Region, commits: Commits, clock: Clock) {
     this.#root = root
@@ -86,14 +86,8 @@ export class Transactions {
     if (!stored) return (await this.#router.now()).revision
     const owners = (await this.#router.map()).ownersOf(spanOfLease(stored)!)
     const name = `${owners[0]!.region} ${owners.at(-1)!.region}`
-    const ends = this.#leaseEnds.get(name) ?? new Semaphore(LEASE_ENDS_MAX)
-    this.#leaseEnds.set(name, ends)
     const endMs = this.#clock.mono() + LEASE_END_MS
-    try {
-      return await ends.run(() => this.#deleteKeysOf(lease, endMs - this.#clock.mono()))
-    } finally {
-      if (!ends.isBusy) this.#leaseEnds.delete(name)
-    }
+    return this.#leaseEnds.run(name, () => this.#deleteKeysOf(lease, endMs - this.#clock.mono()))
   }
 
   #findEnding(lease: bigint): Promise<Buffer | undefined> {

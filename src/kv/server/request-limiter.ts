@@ -13,7 +13,7 @@
 
 import { type Owner, OwnerQuota } from '../../base/owner-quota.ts'
 import type { RpcCaller } from '../../base/rpc.ts'
-import { Semaphore } from '../../base/semaphore.ts'
+import { KeyedSemaphore, Semaphore } from '../../base/semaphore.ts'
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { isKvError, KvError, requireCaller, Status } from '../errors.ts'
 import type { Limits } from '../limits.ts'
@@ -82,8 +82,8 @@ export class RequestLimiter {
   readonly #options: RequestLimiterOptions
   /** One permit for each byte of the commands that are on their way. */
   readonly #memory: Semaphore
-  /** The same for each user with a share who has commands on their way. */
-  readonly #memoryByOwner = new Map<string, Semaphore>()
+  /** The same for each user with a share, whose writes may wait long for a scan. Others must go on. */
+  readonly #memoryByOwner: KeyedSemaphore<string>
   /** Waiting requests count too, so one user's backlog must not take all places. */
   readonly #requests = new OwnerQuota()
   #failed = 0
@@ -91,6 +91,7 @@ export class RequestLimiter {
   constructor(options: RequestLimiterOptions) {
     this.#options = options
     this.#memory = new Semaphore(options.limits.max.requestMemory)
+    this.#memoryByOwner = new KeyedSemaphore(options.limits.max.requestMemory * OWNER_PART)
   }
 
   /** Number of requests that are not answered yet. */
@@ -127,8 +128,7 @@ export class RequestLimiter {
     const { limits } = this.#options
     if (!this.#requests.allows(owner, 1, limits.max.requests)) limits.refuse('requests', 'TOO_MANY_REQUESTS')
     this.#requests.add(owner, 1)
-    const own = owner && bytes > 0 ? this.#memoryOf(owner) : undefined
-    if (own) await own.acquire(bytes)
+    if (owner && bytes > 0) await this.#memoryByOwner.acquire(owner, bytes)
     const waiting = bytes > 0 ? this.#memory.acquire(bytes) : undefined
     try {
       if (waiting) limits.note('requestMemory')
@@ -137,17 +137,8 @@ export class RequestLimiter {
     } finally {
       this.#requests.add(owner, -1)
       this.#memory.release(bytes)
-      own?.release(bytes)
-      if (own && !own.isBusy) this.#memoryByOwner.delete(owner!)
+      if (owner && bytes > 0) this.#memoryByOwner.release(owner, bytes)
     }
-  }
-
-  /** A user's writes may wait long for a scan of the shares, here or in another region. Others must go on. */
-  #memoryOf(owner: string): Semaphore {
-    const memory =
-      this.#memoryByOwner.get(owner) ?? new Semaphore(this.#options.limits.max.requestMemory * OWNER_PART)
-    this.#memoryByOwner.set(owner, memory)
-    return memory
   }
 
   #prepare(command: NewCommand, txn?: TxnRequest): Submission {
@@ -245,10 +236,13 @@ export class RequestLimiter {
   }
 
   #route(encoded: Buffer, caller: RpcCaller | undefined): Promise<Outcome> {
-    return this.#options.route(encoded, caller).catch(this.#noteFailure)
+    // A write that is dropped because its client has gone says nothing about the store.
+    return this.#options
+      .route(encoded, caller)
+      .catch(error => (caller?.hasGone ? Promise.reject(error) : this.#noteFailure(error)))
   }
 
-  readonly #noteFailure = (error: unknown): never => {
+  #noteFailure(error: unknown): never {
     if (error instanceof KvError && error.code === Status.UNAVAILABLE) this.#failed++
     throw error
   }
