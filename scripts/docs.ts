@@ -137,6 +137,15 @@ broker settings are refused, as in Kafka.
 
 The values of passwords and of unknown settings are never shown. If a setting without effect is set, the broker logs it once.
 
+## Settings that must agree
+
+Give the settings marked "must agree" the same value on all brokers. Each broker registers its values, and while they differ,
+\`loggerhead cluster health\` and \`/health/ready\` name the setting and the brokers. The brokers stay ready, so you can change such a setting
+with a rolling restart.
+
+Meanwhile, data is deleted only if every registered broker's value would delete it. A longer retention takes effect with the first broker,
+and a shorter one with the last. Brokers that are down count too, until you remove them. Nodes that are only controllers do not.
+
 ## Differences from Kafka's defaults
 
 | Setting | Kafka | Loggerhead | |
@@ -206,8 +215,8 @@ function differenceRow({ name, setting, ignored }: TableEntry): string {
 
 function settingTable(entries: readonly TableEntry[]): string {
   const rows = entries.map(({ name, setting }) => {
-    const dynamic = setting.dynamic ? 'running' : ''
-    return `| \`${name}\` | ${code(setting.default)} | ${cell(setting.allowed)} | ${dynamic} | ${cell(setting.doc ?? '')} |`
+    const marks = [setting.dynamic && 'running', setting.mustAgree && 'must agree'].filter(Boolean)
+    return `| \`${name}\` | ${code(setting.default)} | ${cell(setting.allowed)} | ${marks.join(', ')} | ${cell(setting.doc ?? '')} |`
   })
   return ['| Setting | Default | Allowed | | |', '| --- | --- | --- | --- | --- |', ...rows].join('\n')
 }

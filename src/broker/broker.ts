@@ -55,7 +55,7 @@ import { openCoordinators } from './coordinators.ts'
 import { FetchSessions } from './fetching/fetch-sessions.ts'
 import { COORDINATOR_TOPICS, StateEngines } from './groups/state-engines.ts'
 import { handlers } from './handlers/index.ts'
-import { startHousekeeping } from './housekeeping.ts'
+import { openHousekeeping } from './housekeeping.ts'
 import { AppendTraces } from './insight/append-traces.ts'
 import { Insight } from './insight/insight.ts'
 import type { InternalTopic } from './internal-topics/internal-topic.ts'
@@ -89,14 +89,10 @@ import { INTERNAL_PRINCIPAL } from './requests/sender.ts'
 import { TopicEncoder } from './requests/topic-encoder.ts'
 import { LazyServiceClients } from './service-clients/lazy-service-clients.ts'
 import type { ServiceClientOptions } from './service-clients/service-clients.ts'
+import { SettingsAgreement } from './settings/agreement.ts'
 import { ConfigAlterations } from './settings/alter.ts'
-import {
-  followSettings,
-  IgnoredSettings,
-  PartitionSettings,
-  type RecordChecks,
-  SettingsInForce,
-} from './settings/in-force.ts'
+import { followSettings, PartitionSettings, type RecordChecks } from './settings/followers.ts'
+import { IgnoredSettings, SettingsInForce } from './settings/in-force.ts'
 import { type Config, ConfigError } from './settings/load.ts'
 import { LogLevels } from './settings/log-levels.ts'
 import { findIdleUsers } from './settings/security/idle-settings.ts'
@@ -341,7 +337,8 @@ async function openCluster(start: Start, { folders, directories, producers, time
   await engines.prepare()
   const metadata = new Metadata()
   const settings = new SettingsInForce(config, metadata)
-  const topics = new PartitionSettings(settings, logger, start.extensions?.recordChecks)
+  const agreement = new SettingsAgreement(settings, metadata)
+  const topics = new PartitionSettings(agreement, logger, start.extensions?.recordChecks)
   const protection = new TopicProtection(topicTable, config)
   const askAsBroker: AskController = (api, version, request, user = INTERNAL_PRINCIPAL.user) =>
     askController({ cluster, clock }, api, version, { ...INTERNAL_PRINCIPAL, user }, null, request)
@@ -374,7 +371,7 @@ async function openCluster(start: Start, { folders, directories, producers, time
   start.backups = await BackupRequests.open({ cluster, directories, disk, clock, time, random, logger })
   stops.push(() => start.backups?.close())
   const floorOf = (log: PartitionLog) => Math.min(engines.floorOf(log), cluster.heldByAllEnd(log))
-  const housekeeping = await startHousekeeping({
+  const housekeeping = openHousekeeping({
     config,
     disk,
     clock,
@@ -382,12 +379,20 @@ async function openCluster(start: Start, { folders, directories, producers, time
     time,
     directories,
     cluster,
+    agreement,
     floorOf,
   })
   stops.push(() => housekeeping.close())
   await certificates.start(cluster, settings)
   start.limiter.follow(settings)
-  followSettings(settings, { cluster, topics, cleaner: housekeeping.cleaner, producers, certificates })
+  followSettings(settings, agreement, {
+    cluster,
+    topics,
+    cleaner: housekeeping.cleaner,
+    producers,
+    certificates,
+  })
+  await housekeeping.start()
   const ignored = new IgnoredSettings(logger)
   const topicCreation = new TopicCreation(cluster, settings, ignored, protection, askAsBroker)
   const { credentials } = metadata
@@ -398,6 +403,7 @@ async function openCluster(start: Start, { folders, directories, producers, time
     cluster,
     authorizer,
     settings,
+    agreement,
     engines,
     housekeeping,
     ignored,
@@ -423,6 +429,7 @@ function openGroups(
   const { close, ...coordinators } = openCoordinators({
     ...world,
     ...parts,
+    agreement: opened.agreement,
     authorizer: opened.authorizer,
     users: opened.users,
     host: start.host,
@@ -434,12 +441,12 @@ function openGroups(
 function openStateMachines(
   start: Start,
   { directories }: OpenStorage,
-  { cluster, housekeeping: { space }, users, signedLogins }: OpenCluster,
+  { cluster, agreement, housekeeping: { space }, users, signedLogins }: OpenCluster,
   internalTopics: InternalTopics,
 ) {
   const { config, clock, random, logger, limitHits, stops } = start
   const shared = { config, clock, random, logger, limitHits, cluster, internalTopics }
-  const store = new KeyValueStore({ ...shared, directories, space, users, signedLogins })
+  const store = new KeyValueStore({ ...shared, agreement, directories, space, users, signedLogins })
   stops.push(() => store.close())
   start.backups!.store = store
   const refusesAppends = ({ log }: Partition) => {
@@ -460,6 +467,7 @@ function contextOf(
     cluster,
     authorizer,
     settings,
+    agreement,
     housekeeping,
     ignored,
     protection,
@@ -486,6 +494,7 @@ function contextOf(
   const context: BrokerContext = {
     config,
     settings,
+    agreement,
     alterations: new ConfigAlterations({ settings, cluster, logLevels, ignored, certificates, protection }),
     certificates,
     logLevels,

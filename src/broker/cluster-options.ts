@@ -14,6 +14,7 @@ import { NodeRole } from '../cluster/metadata/metadata-records.ts'
 import { IGNORE_LOST, Readiness } from '../cluster/readiness.ts'
 import { superUsersOf } from './access-rules.ts'
 import type { Certificates } from './certificates/certificates.ts'
+import { registeredSettingsOf } from './settings/agreement.ts'
 import type { SettingsInForce } from './settings/in-force.ts'
 import type { Config } from './settings/load.ts'
 import { announcedAddress } from './settings/quorum.ts'
@@ -108,6 +109,7 @@ export function registrationOf(
     host: config.value('loggerhead.node.host') || machineName,
     roles: rolesOf(config),
     name: config.value('loggerhead.node.name') ?? '',
+    settings: registeredSettingsOf(config),
   }
 }
 

@@ -38,6 +38,7 @@ import type { AckDeadlines } from './requests/ack-deadlines.ts'
 import type { LimitHits } from './requests/limit-hits.ts'
 import type { RequestResources } from './requests/request-resources.ts'
 import type { TopicEncoder } from './requests/topic-encoder.ts'
+import type { SettingsAgreement } from './settings/agreement.ts'
 import type { ConfigAlterations } from './settings/alter.ts'
 import type { SettingsInForce } from './settings/in-force.ts'
 import { SERVICE_LISTENER } from './settings/listeners.ts'
@@ -55,6 +56,8 @@ export interface BrokerContext {
   readonly config: Config
   /** The current settings. A value that was changed at run time overrides the one in `config`. */
   readonly settings: SettingsInForce
+  /** The settings of all brokers, for whatever deletes data. */
+  readonly agreement: SettingsAgreement
   readonly alterations: ConfigAlterations
   readonly certificates: Pick<Certificates, 'renewer' | 'all' | 'byListener' | 'byPort' | 'lend' | 'run'>
   readonly logLevels: LogLevels

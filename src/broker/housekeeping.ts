@@ -1,7 +1,8 @@
 /**
- * Starts the background work that keeps the log directories whole and within their limits: retention,
+ * Runs the background work that keeps the log directories whole and within their limits: retention,
  * compaction, the checks of free disk space, the scrubber, and the repair of damaged segments.
  */
+
 import type { Logger } from '../base/logger.ts'
 import type { RetentionClock } from '../base/retention-clock.ts'
 import type { World } from '../base/world.ts'
@@ -15,6 +16,7 @@ import { RetentionKeeper } from '../storage/directory/retention-keeper.ts'
 import { Scrubber } from '../storage/directory/scrubber.ts'
 import type { PartitionLog } from '../storage/log/partition-log.ts'
 import { DiskSpace } from './disk-space.ts'
+import type { SettingsAgreement } from './settings/agreement.ts'
 import type { Config } from './settings/load.ts'
 
 export interface Housekeeping {
@@ -23,6 +25,8 @@ export interface Housekeeping {
   readonly cleaner: Cleaner
   readonly scrubber: Scrubber
   readonly repairs: SegmentRepairs
+  /** Begins to delete data. The partitions must have their current settings. */
+  start(): Promise<void>
   close(): Promise<void>
 }
 
@@ -32,15 +36,19 @@ export interface HousekeepingOptions extends Pick<World, 'disk' | 'clock'> {
   time: RetentionClock
   directories: readonly LogDirectory[]
   cluster: Cluster
+  agreement: SettingsAgreement
   /** Returns the offset below which compaction may remove tombstones from a log. */
   floorOf: (log: PartitionLog) => number
 }
 
-export async function startHousekeeping(options: HousekeepingOptions): Promise<Housekeeping> {
+export function openHousekeeping(options: HousekeepingOptions): Housekeeping {
   const { config, disk, clock, time, logger, directories } = options
   const parts = { directories, clock, time, logger }
+  // A broker that is cut off does not learn that somebody has raised a retention.
+  const isCutOff = () => options.cluster.controllerId < 0
   const retention = new RetentionKeeper({
     ...parts,
+    isPaused: () => isCutOff() && ![...space.directories].some(({ isRefusing }) => isRefusing),
     intervalMs: config.value('log.retention.check.interval.ms'),
     tierOf: ({ topic, partition }) => options.cluster.partitions.find(topic, partition)?.tier,
   })
@@ -49,9 +57,10 @@ export async function startHousekeeping(options: HousekeepingOptions): Promise<H
     backoffMs: config.value('log.cleaner.backoff.ms'),
     keyBytesMax: config.value('log.cleaner.dedupe.buffer.size'),
     floorOf: options.floorOf,
+    isPaused: () => isCutOff() || !options.agreement.isOnEverywhere('log.cleaner.enable'),
     hasOldGuards: () => options.cluster.metadata.featureLevel < FeatureLevel.GUARD_END_OFFSET,
   })
-  const space = new DiskSpace({
+  const space: DiskSpace = new DiskSpace({
     disk,
     clock,
     logger,
@@ -62,9 +71,6 @@ export async function startHousekeeping(options: HousekeepingOptions): Promise<H
     alertRatio: config.value('loggerhead.disk.alert.ratio'),
     onReserve: () => void retention.run({ urgent: true }),
   })
-  await space.start()
-  retention.start(config.value('loggerhead.retention.initial.delay.ms'))
-  if (config.value('log.cleaner.enable')) cleaner.start()
   const { scrubber, repairs } = startRepairs(options)
   return {
     scrubber,
@@ -72,6 +78,11 @@ export async function startHousekeeping(options: HousekeepingOptions): Promise<H
     space,
     retention,
     cleaner,
+    async start() {
+      await space.start()
+      retention.start(config.value('loggerhead.retention.initial.delay.ms'))
+      if (config.value('log.cleaner.enable')) cleaner.start()
+    },
     async close() {
       space.close()
       await Promise.all([retention.close(), cleaner.close(), scrubber.close(), repairs.close()])

@@ -132,10 +132,10 @@ export async function readControllers(
   return members.filter(({ id }) => !brokers.some(({ nodeId }) => nodeId === id))
 }
 
-/** Returns the full disks, and the problems of tiered storage. Producers do not notice the latter. */
+/** Returns the full disks, and the problems that producers do not notice, such as those of the store. */
 async function readStorage(client: KafkaClient, nodes: readonly SeenNode[]) {
   const asked = nodes.map(async ({ nodeId: broker, isReached }) => {
-    const fine = { broker, full: [] as string[], remoteProblem: '' }
+    const fine = { broker, full: [] as string[], remoteProblem: '', warnings: [] }
     try {
       return { ...fine, ...(isReached ? await storageProblemsOn(client, broker) : undefined) }
     } catch (error) {
@@ -148,6 +148,7 @@ async function readStorage(client: KafkaClient, nodes: readonly SeenNode[]) {
   const storeWarnings = [...Map.groupBy(all, one => one.remoteProblem)].flatMap(([problem, brokers]) =>
     problem ? `tiered storage on broker ${brokers.map(({ broker }) => broker).join(', ')}: ${problem}` : [],
   )
+  storeWarnings.push(...new Set(all.flatMap(one => one.warnings)))
   return { fullDisks, storeWarnings }
 }
 

@@ -36,7 +36,7 @@ async function open() {
     world,
     settings: {
       timeoutMsMax: 900_000,
-      expirationMs: 1e9,
+      expirationMs: () => 1e9,
       expirationCheckMs: 1e9,
       partitionsMax: 10,
       onLimit() {},

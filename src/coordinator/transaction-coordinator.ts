@@ -41,7 +41,7 @@ export interface TransactionSettings {
   /** `transaction.max.timeout.ms` */
   readonly timeoutMsMax: number
   /** `transactional.id.expiration.ms` */
-  readonly expirationMs: number
+  readonly expirationMs: () => number
   /** `transaction.remove.expired.transaction.cleanup.interval.ms` */
   readonly expirationCheckMs: number
   /** `loggerhead.transaction.partitions.max` */
@@ -323,7 +323,7 @@ export class TransactionCoordinator {
     const { time, settings, logger } = this.#options
     time.read()
     for (const partition of [...this.#runtime.coordinators()]) {
-      await partition.expire(time.ageOf, settings.expirationMs).catch(error => {
+      await partition.expire(time.ageOf, settings.expirationMs()).catch(error => {
         logger.limited('expiry', { err: error }, 'unused transactional ids could not be removed')
       })
     }

@@ -19,12 +19,12 @@ export const deleteTopics = handler(DeleteTopics, {
   versions: [1, 6],
   isForController: true,
   async handle(request, context) {
-    const { cluster, config, throttle } = context.broker
+    const { cluster, agreement, throttle } = context.broker
     const wanted: Wanted[] =
       context.version >= 6
         ? [...request.topics]
         : request.topicNames.map(name => ({ name, topicId: ZERO_UUID }))
-    if (!config.value('delete.topic.enable') && !context.session.isInternal) {
+    if (!agreement.isOnEverywhere('delete.topic.enable') && !context.session.isInternal) {
       const knowsDisabled = context.version >= DISABLED_SINCE
       const errorCode = knowsDisabled ? ErrorCode.TOPIC_DELETION_DISABLED : ErrorCode.INVALID_REQUEST
       return { responses: wanted.map(topic => ({ ...topic, errorCode })) }

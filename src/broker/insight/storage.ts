@@ -36,7 +36,7 @@ export async function segments({ context, housekeeping }: Parts, name: Partition
     tier: tierOf(context, name),
     compaction: settings.isCompacted
       ? {
-          isEnabled: context.config.value('log.cleaner.enable'),
+          isEnabled: context.agreement.isOnEverywhere('log.cleaner.enable'),
           cleanedTo: log.cleanedTo,
           dirtyBytes: plan?.dirtyBytes ?? 0,
           dirtyRatio: plan?.dirtyRatio ?? 0,

@@ -8,7 +8,7 @@
 import type { TopicSettings } from '../../cluster/partitions/partitions.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { SCHEMAS_TOPIC, SCHEMAS_TOPIC_CONFIGS } from '../../protocol/internal/topic-names.ts'
-import type { PartitionSettings } from '../settings/in-force.ts'
+import type { PartitionSettings } from '../settings/followers.ts'
 import type { Config } from '../settings/load.ts'
 import { isSchemaSetting } from '../settings/schema-settings.ts'
 import { LONG_MAX } from '../settings/setting.ts'

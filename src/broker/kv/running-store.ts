@@ -18,7 +18,7 @@ import { KvAuthorizer } from '../../kv/access/kv-authorizer.ts'
 import { isKvError, KvError } from '../../kv/errors.ts'
 import type { Limits } from '../../kv/limits.ts'
 import { memberIdOf } from '../../kv/member-id.ts'
-import { AutoCompaction } from '../../kv/region/auto-compaction.ts'
+import { AutoCompaction, longerRetention } from '../../kv/region/auto-compaction.ts'
 import { HistoryHolds } from '../../kv/region/history-holds.ts'
 import { Region } from '../../kv/region/region.ts'
 import { KV_TOPIC } from '../../kv/region/region-log.ts'
@@ -88,7 +88,9 @@ export class RunningStore implements KvNode {
     this.network = new ClusterRegionNetwork(options, this.#closing.signal)
     this.accounts = new StoreAccounts(options)
     this.authorizer = new KvAuthorizer(this.accounts)
-    this.holds = new HistoryHolds(options.clock, options.config.value('loggerhead.kv.compaction.delay.ms'))
+    this.holds = new HistoryHolds(options.clock, () =>
+      options.agreement.largest('loggerhead.kv.compaction.delay.ms'),
+    )
   }
 
   get isUsed(): boolean {
@@ -266,9 +268,9 @@ export class RunningStore implements KvNode {
   }
 
   #compactByItself({ compactable: store }: KvStore): AutoCompaction | undefined {
-    const { config, clock } = this.#options
-    const retention = retentionOf(config)
-    return retention && new AutoCompaction({ store, clock, retention, holds: this.holds })
+    const { config, agreement, clock } = this.#options
+    const retention = () => agreement.all.map(retentionOf).reduce(longerRetention)
+    return retentionOf(config) && new AutoCompaction({ store, clock, retention, holds: this.holds })
   }
 
   #openRegions(

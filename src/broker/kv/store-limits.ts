@@ -2,6 +2,7 @@
 import { type LimitName, Limits } from '../../kv/limits.ts'
 import { parseRetentionMs, type Retention } from '../../kv/region/auto-compaction.ts'
 import type { Limit, LimitHits } from '../requests/limit-hits.ts'
+import type { SettingsReader } from '../settings/broker-settings.ts'
 import type { Config } from '../settings/load.ts'
 import { loggerheadSettings } from '../settings/loggerhead-settings.ts'
 
@@ -35,9 +36,9 @@ function quotaOf(bytes: number): number {
 }
 
 /** Returns which history the store keeps, or undefined if it keeps everything. */
-export function retentionOf(config: Config): Retention | undefined {
-  const text = config.value('loggerhead.kv.compaction.retention')
-  const mode = config.value('loggerhead.kv.compaction.mode')
+export function retentionOf(settings: SettingsReader): Retention | undefined {
+  const text = settings.value('loggerhead.kv.compaction.retention')
+  const mode = settings.value('loggerhead.kv.compaction.mode')
   const amount = mode === 'revision' ? Number(text) : parseRetentionMs(text)
   if (mode === 'off' || amount === 0) return undefined
   return mode === 'revision' ? { revisions: amount } : { ms: amount }

@@ -1,4 +1,5 @@
 /** The parts of a broker that its key-value store uses. */
+
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Random } from '../../base/random.ts'
@@ -9,10 +10,12 @@ import type { DiskSpace } from '../disk-space.ts'
 import type { InternalTopics } from '../internal-topics/internal-topics.ts'
 import type { Users } from '../logins/users.ts'
 import type { LimitHits } from '../requests/limit-hits.ts'
+import type { SettingsAgreement } from '../settings/agreement.ts'
 import type { Config } from '../settings/load.ts'
 
 export interface KeyValueStoreOptions {
   config: Config
+  agreement: SettingsAgreement
   cluster: Cluster
   internalTopics: InternalTopics
   directories: readonly LogDirectory[]

@@ -5,10 +5,12 @@
  * up since its start (`cluster/readiness`). Partitions that lose their leader are reported, but they do not
  * make the node unready: it may well serve the others, and no other node could serve these either.
  */
+
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { Readiness } from '../../cluster/readiness.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { Server } from '../connections/server.ts'
+import type { SettingsAgreement } from '../settings/agreement.ts'
 
 /**
  * A condition that must be met before the broker is ready. If it is not met, `reason` says why. A condition
@@ -41,6 +43,7 @@ interface BrokerParts {
 interface ClusterParts {
   cluster: Cluster
   readiness: Pick<Readiness, 'reason'>
+  agreement: SettingsAgreement
 }
 
 export interface HealthParts extends BrokerParts {
@@ -54,7 +57,13 @@ export function healthOf(
   return [
     ...checksOf({ ...parts, clusterHealth: clusterHealthOf(parts) }),
     ...damageChecks(parts.directories),
+    ...warning('settings', parts.agreement.problem),
   ]
+}
+
+/** Reports a problem with which the broker stays ready, so that a rollout can go on and fix it. */
+function warning(name: string, reason: string | undefined): HealthCheck[] {
+  return reason === undefined ? [] : [{ name, ok: true, reason }]
 }
 
 /** Damaged segments do not make a broker unready. It serves all other records. */

@@ -15,14 +15,17 @@ const principals = {
 
 export const authorizerSettings = {
   'allow.everyone.if.no.acl.found': boolean(false, {
+    mustAgree: true,
     doc: 'Whether everyone can use a resource to which no access rule applies.',
   }),
   'authorizer.class.name': string('', {
     pattern: authorizerClass,
+    mustAgree: true,
     doc: `Set to ${STANDARD_AUTHORIZER}, clients can only do what access rules allow. Empty: they can do everything.`,
   }),
   'super.users': string('', {
     pattern: principals,
+    mustAgree: true,
     doc: 'Users who can do everything, whatever the access rules say, as User:NAME;User:NAME.',
   }),
 } as const

@@ -49,7 +49,10 @@ export const kafkaSettings = {
   'advertised.listeners': list(null, {
     doc: 'Addresses announced to clients, by listener name. Unset: the address the client connected to.',
   }),
-  'auto.create.topics.enable': boolean(true, { doc: 'Whether a Metadata request creates missing topics.' }),
+  'auto.create.topics.enable': boolean(true, {
+    mustAgree: true,
+    doc: 'Whether a Metadata request creates missing topics.',
+  }),
   'auto.leader.rebalance.enable': boolean(true, {
     doc: 'In a cluster: whether partitions return to their preferred leader when it is available again.',
   }),
@@ -109,9 +112,10 @@ export const kafkaSettings = {
     doc: 'Data directories that get no new partitions; * means all of them.',
   }),
   'default.replication.factor': int(1, {
+    mustAgree: true,
     doc: 'Replication factor of topics that are created automatically or with -1.',
   }),
-  'delete.topic.enable': boolean(true, { doc: 'Whether clients can delete topics.' }),
+  'delete.topic.enable': boolean(true, { mustAgree: true, doc: 'Whether clients can delete topics.' }),
   'fetch.max.bytes': int(57_671_680, {
     min: 1024,
     doc: 'Maximum size of a fetch response, even if the client requests more.',
@@ -158,12 +162,17 @@ export const kafkaSettings = {
   'log.cleaner.delete.retention.ms': long(86_400_000, {
     min: 0,
     dynamic: true,
+    mustAgree: true,
     doc: 'Time for which consumers can still read the tombstones of a compacted topic.',
   }),
-  'log.cleaner.enable': boolean(true, { doc: 'Whether topics with cleanup.policy=compact are compacted.' }),
+  'log.cleaner.enable': boolean(true, {
+    mustAgree: true,
+    doc: 'Whether topics with cleanup.policy=compact are compacted.',
+  }),
   'log.cleaner.max.compaction.lag.ms': long(LONG_MAX, {
     min: 1,
     dynamic: true,
+    mustAgree: true,
     doc: 'Longest time that a record stays uncompacted.',
   }),
   'log.cleaner.min.cleanable.ratio': double(0.5, {
@@ -175,11 +184,13 @@ export const kafkaSettings = {
   'log.cleaner.min.compaction.lag.ms': long(0, {
     min: 0,
     dynamic: true,
+    mustAgree: true,
     doc: 'Shortest time that a record stays uncompacted.',
   }),
   'log.cleanup.policy': list('delete', {
     oneOf: ['compact', 'delete'],
     dynamic: true,
+    mustAgree: true,
     doc: 'How old records are removed: delete, compact, or both.',
   }),
   'log.dir': list('./data', {
@@ -227,10 +238,12 @@ export const kafkaSettings = {
   'log.message.timestamp.type': string('CreateTime', {
     oneOf: ['CreateTime', 'LogAppendTime'],
     dynamic: true,
+    mustAgree: true,
     doc: 'Timestamp of records: set by the producer (CreateTime) or by the broker (LogAppendTime).',
   }),
   'log.retention.bytes': long(-1, {
     dynamic: true,
+    mustAgree: true,
     doc: 'Size above which the oldest segments of a partition are deleted; -1 for no limit.',
   }),
   'log.retention.check.interval.ms': long(300_000, {
@@ -240,17 +253,20 @@ export const kafkaSettings = {
   'log.retention.hours': int(168, {
     min: 1,
     or: -1,
+    mustAgree: true,
     doc: 'How long records are kept. log.retention.minutes and log.retention.ms take precedence.',
   }),
   'log.retention.minutes': int(null, {
     min: 1,
     or: -1,
+    mustAgree: true,
     doc: 'How long records are kept. log.retention.ms takes precedence.',
   }),
   'log.retention.ms': long(null, {
     min: 1,
     or: -1,
     dynamic: true,
+    mustAgree: true,
     doc: 'How long records are kept; -1 for no limit.',
   }),
   'log.roll.hours': int(168, {
@@ -314,15 +330,22 @@ export const kafkaSettings = {
     min: 1,
     doc: 'Maximum number of partitions in a DescribeTopicPartitions response.',
   }),
-  'message.max.bytes': int(1_048_588, { min: 0, dynamic: true, doc: 'Maximum size of a record batch.' }),
+  'message.max.bytes': int(1_048_588, {
+    min: 0,
+    dynamic: true,
+    mustAgree: true,
+    doc: 'Maximum size of a record batch.',
+  }),
   'min.insync.replicas': int(1, {
     min: 1,
     dynamic: true,
+    mustAgree: true,
     doc: 'Number of replicas that must have a record before a producer with acks=all gets its answer.',
   }),
   'node.id': int(1, { kafka: null, min: 0, doc: 'Id of this node.' }),
   'num.partitions': int(1, {
     min: 1,
+    mustAgree: true,
     doc: 'Number of partitions of topics that are created automatically or with -1.',
   }),
   'offset.metadata.max.bytes': int(4096, { doc: 'Maximum length of the metadata of a committed offset.' }),
@@ -332,6 +355,7 @@ export const kafkaSettings = {
   }),
   'offsets.retention.minutes': int(10080, {
     min: 1,
+    mustAgree: true,
     doc: 'How long a group without members keeps its committed offsets.',
   }),
   'offsets.topic.num.partitions': int(50, {
@@ -357,6 +381,7 @@ export const kafkaSettings = {
   'producer.id.expiration.ms': int(86_400_000, {
     min: 1,
     dynamic: true,
+    mustAgree: true,
     doc: 'How long an idle producer is remembered, to detect duplicates.',
   }),
   'quota.window.num': int(11, {

@@ -6,12 +6,14 @@
  * `share.session.timeout.ms` is `group.share.session.timeout.ms`. Two more broker settings limit the value:
  * `group.share.min.session.timeout.ms` and `group.share.max.session.timeout.ms`.
  */
+
 import type { HostProcess } from '../../base/host-process.ts'
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { ConfigResource, type Metadata } from '../../cluster/metadata/metadata.ts'
 import type { GroupType } from '../../coordinator/groups/group.ts'
 import { GROUP_SETTINGS, type GroupSettings } from '../../coordinator/groups/group-settings.ts'
 import { KafkaError } from '../../protocol/errors.ts'
+import type { SettingsAgreement } from './agreement.ts'
 import { type SettingsReader, settingsTable } from './broker-settings.ts'
 import type { Config } from './load.ts'
 import { boolean, int, list, refusalOf, type Setting, string } from './setting.ts'
@@ -143,6 +145,7 @@ export function coordinatorSettingsOf(parts: {
   config: Config
   host: HostProcess
   settings: SettingsReader
+  agreement: SettingsAgreement
   metadata: Metadata
   limitHits: { note: GroupSettings['onLimit'] }
   rebalances: { note: GroupSettings['onRebalanced'] }
@@ -158,7 +161,7 @@ export function coordinatorSettingsOf(parts: {
     groupInitialRebalanceDelayMs: config.value('group.initial.rebalance.delay.ms'),
     groupMaxSize: config.value('group.max.size'),
     offsetMetadataMaxBytes: config.value('offset.metadata.max.bytes'),
-    offsetsRetentionMinutes: config.value('offsets.retention.minutes'),
+    offsetsRetentionMinutes: () => parts.agreement.largest('offsets.retention.minutes'),
     offsetsRetentionCheckIntervalMs: config.value('offsets.retention.check.interval.ms'),
     groupStragglerDelayMs: isDev ? DEV_STRAGGLER_MS : straggler,
     batchBytesMax: config.value('message.max.bytes'),

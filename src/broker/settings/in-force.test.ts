@@ -7,7 +7,9 @@ import type { Cluster } from '../../cluster/cluster.ts'
 import { ConfigResource, Metadata } from '../../cluster/metadata/metadata.ts'
 import { Cleaner } from '../../storage/directory/cleaner.ts'
 import { ProducerLimit } from '../../storage/log/producers/producer-limit.ts'
-import { followSettings, IgnoredSettings, PartitionSettings, SettingsInForce } from './in-force.ts'
+import { SettingsAgreement } from './agreement.ts'
+import { followSettings, PartitionSettings } from './followers.ts'
+import { IgnoredSettings, SettingsInForce } from './in-force.ts'
 import { loadConfig } from './load.ts'
 
 function openSettings(overrides: Record<string, string> = {}) {
@@ -56,7 +58,8 @@ test('keeps an unknown setting', () => {
 function openFollowers(stored: Record<string, string> = {}) {
   const metadata = new Metadata()
   const settings = new SettingsInForce(loadConfig(), metadata)
-  const topics = new PartitionSettings(settings, silentLogger)
+  const agreement = new SettingsAgreement(settings, metadata)
+  const topics = new PartitionSettings(agreement, silentLogger)
   const clock = new ManualClock()
   const cleaner = new Cleaner({
     directories: [],
@@ -81,13 +84,14 @@ function openFollowers(stored: Record<string, string> = {}) {
   if (Object.keys(stored).length > 0) set(ConfigResource.BROKER, '', stored)
   let rereads = 0
   const certificates = { reread: async () => void rereads++ }
-  followSettings(settings, {
+  followSettings(settings, agreement, {
     cluster: cluster as unknown as Cluster,
     topics,
     cleaner,
     producers,
     certificates,
   })
+  reconfigured = 0
   return { set, topics, cleaner, producers, reconfigured: () => reconfigured, rereads: () => rereads }
 }
 
@@ -144,14 +148,14 @@ const unsynced = new Map([['flush.messages', '9223372036854775807']])
 test('warns once that acks stay synced', () => {
   const warned: unknown[] = []
   const logger = { ...silentLogger, warn: (fields: LogFields) => void warned.push(fields.topic) }
-  const topics = new PartitionSettings(loadConfig(), logger)
+  const topics = new PartitionSettings({ all: [loadConfig()] }, logger)
   expect(topics.of('a', unsynced).log.syncEveryRecords).toBe(1)
   topics.of('b', unsynced)
   expect(warned).toEqual(['a'])
 })
 
 test('topics without settings of their own share one result', () => {
-  const topics = new PartitionSettings(loadConfig(), silentLogger)
+  const topics = new PartitionSettings({ all: [loadConfig()] }, silentLogger)
   const first = topics.of('a', new Map())
   expect(topics.of('b', new Map())).toBe(first)
   topics.forgetDefaults()

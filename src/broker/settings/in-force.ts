@@ -10,12 +10,7 @@
  * A stored value is ignored if this version of Loggerhead does not allow it.
  */
 import type { Logger } from '../../base/logger.ts'
-import type { Cluster } from '../../cluster/cluster.ts'
 import { ConfigResource, type Metadata } from '../../cluster/metadata/metadata.ts'
-import type { CheckRecords } from '../../cluster/partitions/batch-validator.ts'
-import type { TopicSettings } from '../../cluster/partitions/partitions.ts'
-import type { Cleaner } from '../../storage/directory/cleaner.ts'
-import type { ProducerStateOptions } from '../../storage/log/producers/producer-state.ts'
 import {
   type EffectiveName,
   type SettingsReader,
@@ -25,15 +20,8 @@ import {
 } from './broker-settings.ts'
 import { findMeantSetting, namesFor, withoutListener } from './listener-settings.ts'
 import type { Config } from './load.ts'
-import { type SchemaRules, schemaRulesOf } from './schema-settings.ts'
 import { LONG_MAX, long, type Parsed, type Setting } from './setting.ts'
-import {
-  keepsAcksSynced,
-  logSettingsOf,
-  partitionRulesOf,
-  type TopicOverrides,
-  whyIgnored,
-} from './topic-settings.ts'
+import { type TopicOverrides, whyIgnored } from './topic-settings.ts'
 
 const anyRate = long(LONG_MAX, { min: 0, dynamic: true })
 
@@ -104,17 +92,25 @@ export class SettingsInForce implements SettingsReader {
   }
 
   #findDynamic(name: string): Parsed<unknown> | undefined {
-    const setting = findMeantSetting(name)?.setting
-    if (setting && !setting.dynamic) return undefined
-    for (const layer of [this.own, this.shared]) {
-      const text = layer.get(name)
-      if (text === undefined) continue
-      // An unknown setting has no rules, so its value is returned as it is.
-      const parsed = setting ? setting.parse(text) : { value: text, text }
-      if (parsed) return parsed
-    }
-    return undefined
+    return findDynamicValue(name, [this.own, this.shared])
   }
+}
+
+/** Returns the first allowed value that clients have given to a setting. */
+export function findDynamicValue(
+  name: string,
+  layers: readonly ReadonlyMap<string, string>[],
+): Parsed<unknown> | undefined {
+  const setting = findMeantSetting(name)?.setting
+  if (setting && !setting.dynamic) return undefined
+  for (const layer of layers) {
+    const text = layer.get(name)
+    if (text === undefined) continue
+    // An unknown setting has no rules, so its value is returned as it is.
+    const parsed = setting ? setting.parse(text) : { value: text, text }
+    if (parsed) return parsed
+  }
+  return undefined
 }
 
 /**
@@ -139,96 +135,6 @@ function findBrokerSetting(name: string): Setting | undefined {
 
 function findEntry(name: string): TableEntry | undefined {
   return settingsTable.get(name) ?? dynamicOnlySettings.get(name)
-}
-
-/** The parts of the broker that keep copies of settings. All other parts read a setting when they need it. */
-export interface SettingsFollowers {
-  cluster: Cluster
-  topics: PartitionSettings
-  cleaner: Cleaner
-  producers: ProducerStateOptions
-  /** The certificates of the listeners with TLS. */
-  certificates: { reread(): Promise<void> }
-}
-
-/**
- * Updates the copies of settings that some parts of the broker keep. Does this now, and whenever a setting of
- * the broker changes.
- */
-export function followSettings(settings: SettingsInForce, followers: SettingsFollowers): void {
-  const { cluster, topics, cleaner, producers, certificates } = followers
-  const update = () => {
-    cleaner.backoffMs = settings.value('log.cleaner.backoff.ms')
-    cleaner.keyBytesMax = settings.value('log.cleaner.dedupe.buffer.size')
-    producers.expirationMs = settings.value('producer.id.expiration.ms')
-  }
-  update()
-  cluster.onConfigsChanged.subscribe(resourceType => {
-    if (resourceType !== ConfigResource.BROKER) return
-    update()
-    void certificates.reread()
-    topics.forgetDefaults()
-    cluster.partitions.reconfigureAll()
-    cluster.announceDirectories() // `cordoned.log.dirs` may have changed
-  })
-}
-
-/** Returns the check for a topic that demands schemas. */
-export type RecordChecks = (rules: SchemaRules) => CheckRecords | undefined
-
-/**
- * Computes the settings of partitions, by topic. Most topics have no settings of their own. They share one
- * result, which is computed again when a default has changed.
- */
-export class PartitionSettings {
-  readonly #settings: SettingsReader
-  readonly #logger: Logger
-  readonly #checkOf: RecordChecks | undefined
-  #defaults: TopicSettings | undefined
-  #hasWarned = false
-
-  constructor(settings: SettingsReader, logger: Logger, checkOf?: RecordChecks) {
-    this.#settings = settings
-    this.#logger = logger
-    this.#checkOf = checkOf
-  }
-
-  of(topic: string, overrides: TopicOverrides): TopicSettings {
-    if (overrides.size > 0) return this.#compute(topic, overrides)
-    this.#defaults ??= this.#compute(topic, overrides)
-    return this.#defaults
-  }
-
-  /**
-   * Discards the cached settings of all topics that have no settings of their own. Must be called when a
-   * default has changed.
-   */
-  forgetDefaults(): void {
-    this.#defaults = undefined
-  }
-
-  #compute(topic: string, overrides: TopicOverrides): TopicSettings {
-    if (keepsAcksSynced(this.#settings, overrides)) this.#warnOfSyncs(topic)
-    const rules = partitionRulesOf(this.#settings, overrides)
-    const schemaRules = schemaRulesOf(topic, overrides)
-    const checkRecords = schemaRules && this.#checkOf?.(schemaRules)
-    return {
-      log: logSettingsOf(this.#settings, overrides),
-      rules: checkRecords ? { ...rules, checkRecords } : rules,
-    }
-  }
-
-  #warnOfSyncs(topic: string): void {
-    if (this.#hasWarned) return
-    this.#hasWarned = true
-    const remedy = this.#settings.isInCluster
-      ? 'a cluster does not allow it'
-      : 'set loggerhead.unsynced.acks=true or --dev to allow it'
-    this.#logger.warn(
-      { event: 'acks-stay-synced', topic },
-      `flush.messages asks for acks before a sync, but acks stay synced: ${remedy}`,
-    )
-  }
 }
 
 /**

@@ -161,10 +161,12 @@ export const loggerheadSettings = {
   }),
   'loggerhead.kv.compaction.delay.ms': long(3_600_000, {
     min: 0,
+    mustAgree: true,
     doc: 'Longest time for which automatic compaction of the key-value store waits for a mirror that is behind.',
   }),
   'loggerhead.kv.compaction.mode': string('periodic', {
     oneOf: ['periodic', 'revision', 'off'],
+    mustAgree: true,
     doc: 'Whether loggerhead.kv.compaction.retention is a time or a number of revisions.',
   }),
   'loggerhead.kv.compaction.retention': string('0', {
@@ -172,6 +174,7 @@ export const loggerheadSettings = {
       test: /^(\d{1,15}|(\d{1,9}(\.\d{1,9})?(ms|h|m|s))+)$/,
       allowed: 'a whole number, or a time such as 30m or 1h30m',
     },
+    mustAgree: true,
     doc:
       'History that the key-value store keeps: hours, a time such as 30m, or a number of revisions. ' +
       '0: everything, until a client compacts it.',
@@ -194,12 +197,14 @@ export const loggerheadSettings = {
       'the Kafka listeners or the ACLs would refuse. True in `loggerhead etcd`.',
   }),
   'loggerhead.kv.quota.bytes': long(2_147_483_648, {
+    mustAgree: true,
     doc:
       'Size of the key-value store from which it takes no more keys and leases. ' +
       '0: the default; a negative number: no limit.',
   }),
   'loggerhead.kv.regions': string('manual', {
     oneOf: ['manual', 'auto'],
+    mustAgree: true,
     doc: 'Whether the regions of the key-value store split and merge by themselves, by their size and load.',
   }),
   'loggerhead.kv.request.max.bytes': int(1_572_864, {

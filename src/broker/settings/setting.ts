@@ -43,6 +43,8 @@ export interface Setting<T = unknown> {
   readonly tlsScheme?: string
   /** Whether Kafka allows this setting to be changed while the broker runs. */
   readonly dynamic: boolean
+  /** Whether all brokers of a cluster need the same value; see `agreement`. */
+  readonly mustAgree: boolean
   /** A description of the allowed values, which completes a sentence that ends in "must be". */
   readonly allowed: string
   /**
@@ -77,6 +79,7 @@ interface Rules {
   /** Kafka's default, if Loggerhead has another one. */
   kafka?: string | number | boolean | null
   dynamic?: boolean
+  mustAgree?: boolean
   doc?: string
 }
 
@@ -187,7 +190,7 @@ export function javaClass(fallback: string | null, rules: Rules = {}): Setting<s
 }
 
 /** Defines a secret. Its value is never reported, logged or printed. */
-export function password(rules: Rules = {}): Setting<string | null> {
+export function password(rules: Omit<Rules, 'mustAgree'> = {}): Setting<string | null> {
   return setting('PASSWORD', null, rules, 'text', text => ({ value: text, text }))
 }
 
@@ -198,8 +201,8 @@ function setting<T>(
   allowed: string,
   parse: (text: string) => Parsed<T> | undefined,
 ): Setting<T> {
-  const { dynamic = false, doc = null, kafka } = rules
-  const base = { type, default: asText(fallback), dynamic, allowed, doc, parse }
+  const { dynamic = false, mustAgree = false, doc = null, kafka } = rules
+  const base = { type, default: asText(fallback), dynamic, mustAgree, allowed, doc, parse }
   return kafka === undefined ? base : { ...base, kafkaDefault: asText(kafka) }
 }
 

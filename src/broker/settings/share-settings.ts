@@ -9,15 +9,18 @@ const ofTopic = (what: string) => `${what} of the topic __share_group_state, whe
 export const shareSettings = {
   'errors.deadletterqueue.auto.create.topics.enable': boolean(false, {
     dynamic: true,
+    mustAgree: true,
     doc: 'Whether the broker creates the dead-letter topic of a share group when it needs it.',
   }),
   'errors.deadletterqueue.topic.name.prefix': string('dlq.', {
     dynamic: true,
+    mustAgree: true,
     doc: 'The beginning that the name of a dead-letter topic must have.',
   }),
   'group.share.delivery.count.limit': int(5, {
     min: 2,
     max: 10,
+    mustAgree: true,
     doc: 'Number of deliveries after which a share group gives up on a record.',
   }),
   'group.share.max.delivery.count.limit': int(10, {
@@ -69,6 +72,7 @@ export const shareSettings = {
   'group.share.record.lock.duration.ms': int(30_000, {
     min: 1_000,
     max: 3_600_000,
+    mustAgree: true,
     doc: 'Time that a member of a share group has for a record, unless it renews the lock.',
   }),
   'loggerhead.share.partitions.max': int(20_000, {

@@ -8,10 +8,12 @@ export const tokenSettings = {
   }),
   'delegation.token.expiry.time.ms': long(86_400_000, {
     min: 1,
+    mustAgree: true,
     doc: 'Time after which a delegation token expires, if nobody renews it.',
   }),
   'delegation.token.max.lifetime.ms': long(604_800_000, {
     min: 1,
+    mustAgree: true,
     doc: 'Time after which a delegation token ends, even if it was renewed.',
   }),
   'delegation.token.secret.key': password({

@@ -182,7 +182,7 @@ const msByUnit: Readonly<Record<string, number>> = { minutes: 60_000, hours: 3_6
  * Converts a time to milliseconds if the setting's name ends in minutes or hours. A negative time becomes −1,
  * which means "no limit".
  */
-function inMs(name: string, text: string): string {
+export function inMs(name: string, text: string): string {
   const factor = msByUnit[name.slice(name.lastIndexOf('.') + 1)]
   if (factor === undefined) return text
   return Number(text) < 0 ? '-1' : String(Number(text) * factor)

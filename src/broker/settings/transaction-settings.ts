@@ -4,6 +4,7 @@ import { int, short } from './setting.ts'
 export const transactionSettings = {
   'transaction.max.timeout.ms': int(900_000, {
     min: 1,
+    mustAgree: true,
     doc: 'The longest timeout that a client may choose for its transactions.',
   }),
   'transaction.remove.expired.transaction.cleanup.interval.ms': int(3_600_000, {
@@ -32,6 +33,7 @@ export const transactionSettings = {
   }),
   'transactional.id.expiration.ms': int(604_800_000, {
     min: 1,
+    mustAgree: true,
     doc: 'Time after which a transactional id is forgotten that no client uses.',
   }),
 } as const

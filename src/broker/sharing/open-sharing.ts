@@ -15,6 +15,7 @@ import type { InternalTopics } from '../internal-topics/internal-topics.ts'
 import type { Users } from '../logins/users.ts'
 import { Leaders } from '../requests/broker-request.ts'
 import type { LimitHits } from '../requests/limit-hits.ts'
+import type { SettingsAgreement } from '../settings/agreement.ts'
 import type { SettingsReader } from '../settings/broker-settings.ts'
 import type { TopicCreation } from '../topic-creation.ts'
 import { DeadLetters } from './dead-letters.ts'
@@ -32,6 +33,7 @@ export interface SharingParts {
   readonly cluster: Cluster
   readonly users: Users
   readonly authorizer: Authorizer | undefined
+  readonly agreement: SettingsAgreement
   readonly settings: SettingsReader
   readonly internalTopics: InternalTopics
   readonly topicCreation: TopicCreation
@@ -44,7 +46,7 @@ export interface SharingParts {
 export type Sharing = ReturnType<typeof openSharing>
 
 export function openSharing(parts: SharingParts) {
-  const { clock, logger, limitHits, cluster, settings, internalTopics } = parts
+  const { clock, logger, cluster, settings, internalTopics } = parts
   const { metadata } = cluster
   const coordinator = new ShareCoordinator({
     partitions: () =>
@@ -63,7 +65,7 @@ export function openSharing(parts: SharingParts) {
   const timeoutMs = settings.value('share.coordinator.write.timeout.ms')
   const states = new StateClient({ cluster, clock, internalTopics, coordinator, leaders, timeoutMs })
   const deadLetters = new DeadLetters({ ...parts, leaders })
-  const queues = new Queues({ cluster, clock, logger, limitHits, settings, states, deadLetters })
+  const queues = new Queues({ ...parts, states, deadLetters })
   return {
     coordinator,
     states,

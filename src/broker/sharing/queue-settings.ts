@@ -18,14 +18,19 @@ export interface QueueSettings extends DeliverySettings {
   readonly runAs: Principal | undefined
 }
 
-/** `own` has the settings that were set for the group. */
-export function queueSettingsOf({ value: own, runAs }: StoredConfigs, broker: SettingsReader): QueueSettings {
-  const text = (name: string) => own.get(name) ?? groupDefaultText(broker, name) ?? ''
+/** `own` has the settings that were set for the group. The first of `brokers` is this one. */
+export function queueSettingsOf(
+  { value: own, runAs }: StoredConfigs,
+  brokers: readonly SettingsReader[],
+): QueueSettings {
+  const text = (name: string, broker = brokers[0]!) => own.get(name) ?? groupDefaultText(broker, name) ?? ''
+  // A record is given up only if every broker would give it up.
+  const largest = (name: string) => Math.max(...brokers.map(broker => Number(text(name, broker))))
   const deadLetterTopic = text(DEAD_LETTER_TOPIC)
   const isCommittedOnly = text('share.isolation.level') === 'read_committed'
   return {
-    lockMs: Number(text('share.record.lock.duration.ms')),
-    deliveryLimit: Number(text('share.delivery.count.limit')),
+    lockMs: largest('share.record.lock.duration.ms'),
+    deliveryLimit: largest('share.delivery.count.limit'),
     retriesForever: text('loggerhead.share.retry.forever') === 'true',
     window: Number(text('share.partition.max.record.locks')),
     roundsUp: true,

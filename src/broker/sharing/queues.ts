@@ -3,6 +3,7 @@
  * reads it. A queue is loaded by the first fetch. It ends when this broker no longer leads the partition, or
  * when no session uses it and all its work is done.
  */
+
 import { setNewest } from '../../base/collections/bounded-map.ts'
 import { type Owner, OwnerQuota } from '../../base/owner-quota.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
@@ -11,12 +12,14 @@ import type { Partition } from '../../cluster/partitions/partition.ts'
 import { Deadlines } from '../../coordinator/deadlines.ts'
 import { KafkaError, LimitError } from '../../protocol/errors.ts'
 import type { LimitHits } from '../requests/limit-hits.ts'
+import type { SettingsAgreement } from '../settings/agreement.ts'
 import type { SettingsReader } from '../settings/broker-settings.ts'
 import { Queue, type QueueGroup, type QueueWorld } from './queue.ts'
 import { type QueueSettings, queueSettingsOf } from './queue-settings.ts'
 
 export interface QueuesOptions extends Pick<QueueWorld, 'clock' | 'logger' | 'states' | 'deadLetters'> {
   readonly cluster: Cluster
+  readonly agreement: SettingsAgreement
   readonly settings: SettingsReader
   readonly limitHits: LimitHits
 }
@@ -67,6 +70,7 @@ export class Queues {
       for (const partition of this.#byPartition.keys())
         if (partition.topicId === topicId) this.#endAll(partition, new KafkaError('UNKNOWN_TOPIC_ID'))
     })
+    options.agreement.onChange.subscribe(() => this.#refreshAll())
     cluster.onConfigsChanged.subscribe((type, name) => {
       const group = type === ConfigResource.GROUP ? this.groups.get(name) : undefined
       if (group) this.#refresh(group)
@@ -135,6 +139,10 @@ export class Queues {
     if (isFull === this.#isFull) return
     this.#isFull = isFull
     if (isFull) this.#options.limitHits.note(RECORDS_MAX)
+    this.#refreshAll()
+  }
+
+  #refreshAll(): void {
     for (const group of this.groups.values()) this.#refresh(group)
   }
 
@@ -144,8 +152,8 @@ export class Queues {
   }
 
   #readSettings(groupId: string): QueueSettings {
-    const { cluster, settings } = this.#options
-    const own = queueSettingsOf(cluster.metadata.configs.of(ConfigResource.GROUP, groupId), settings)
+    const { cluster, agreement } = this.#options
+    const own = queueSettingsOf(cluster.metadata.configs.of(ConfigResource.GROUP, groupId), agreement.all)
     return this.#isFull ? { ...own, window: SMALL_WINDOW, roundsUp: false } : own
   }
 

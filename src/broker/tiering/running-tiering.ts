@@ -41,8 +41,12 @@ export class RunningTiering {
       taskIntervalMs: config.value('remote.log.manager.task.interval.ms'),
       uploadIntervalMs: config.value('loggerhead.remote.upload.interval.ms'),
       pieceBytes: config.value('loggerhead.remote.piece.bytes'),
-      deleteDelayMs: config.value('loggerhead.remote.delete.delay.ms'),
-      isCleanerEnabled: config.value('log.cleaner.enable'),
+      get deleteDelayMs() {
+        return context.agreement.largest('loggerhead.remote.delete.delay.ms')
+      },
+      get isCleanerEnabled() {
+        return context.agreement.isOnEverywhere('log.cleaner.enable')
+      },
       keyBytesMax: () => context.settings.value('log.cleaner.dedupe.buffer.size'),
     }
     const { metadata } = cluster

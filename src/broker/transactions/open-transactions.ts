@@ -1,4 +1,5 @@
 /** Builds the parts of a broker that serve transactions, and connects them with its cluster. */
+
 import type { Clock } from '../../base/clock.ts'
 import type { RetentionClock } from '../../base/retention-clock.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
@@ -10,6 +11,7 @@ import { TRANSACTION_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { InitProducerId } from '../../protocol/messages/init-producer-id.ts'
 import type { DecodedResponseOf } from '../../protocol/schema.ts'
 import type { LimitHits } from '../requests/limit-hits.ts'
+import type { SettingsAgreement } from '../settings/agreement.ts'
 import type { Config } from '../settings/load.ts'
 import type { AskController } from '../topic-creation.ts'
 import { HangingTransactions } from './hanging-transactions.ts'
@@ -17,6 +19,7 @@ import { Participants } from './participants.ts'
 
 export interface TransactionParts {
   readonly config: Config
+  readonly agreement: SettingsAgreement
   readonly clock: Clock
   readonly time: RetentionClock
   readonly limitHits: LimitHits
@@ -46,7 +49,7 @@ export function openTransactions(parts: TransactionParts, logger: CoordinatorLog
     groupPartition: groupId => groups.coordinatorPartition(groupId),
     settings: {
       timeoutMsMax: config.value('transaction.max.timeout.ms'),
-      expirationMs: config.value('transactional.id.expiration.ms'),
+      expirationMs: () => parts.agreement.largest('transactional.id.expiration.ms'),
       expirationCheckMs: config.value('transaction.remove.expired.transaction.cleanup.interval.ms'),
       partitionsMax: config.value('loggerhead.transaction.partitions.max'),
       onLimit: () => limitHits.note('loggerhead.transaction.partitions.max'),

@@ -86,14 +86,14 @@ export async function sizesOn(
 export async function storageProblemsOn(
   client: KafkaClient,
   nodeId: number,
-): Promise<{ full: string[]; remoteProblem: string } | undefined> {
+): Promise<{ full: string[]; remoteProblem: string; warnings: readonly string[] } | undefined> {
   const connection = await client.toBroker(nodeId)
   if (!connection.supports(DescribeLogDirs)) return undefined
-  const { results, remoteProblem } = await connection.request(DescribeLogDirs, {
+  const { results, remoteProblem, warnings } = await connection.request(DescribeLogDirs, {
     topics: [],
     keysTimeoutMs: 0,
   })
-  return { full: results.flatMap(({ logDir, isFull }) => (isFull ? logDir : [])), remoteProblem }
+  return { full: results.flatMap(({ logDir, isFull }) => (isFull ? logDir : [])), remoteProblem, warnings }
 }
 
 /** A log directory of a broker. */

@@ -17,6 +17,7 @@ function nodes(count: number, others: Record<number, Partial<Candidate>> = {}): 
     rack: null,
     state: 'alive',
     isDedicated: false,
+    settings: [],
     isDrained: false,
     ...others[nodeId],
   }))

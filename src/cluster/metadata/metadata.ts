@@ -83,6 +83,8 @@ export class Metadata {
   >()
   /** Called when a topic is added or removed, or when one of its partitions is added or changed. */
   readonly onTopicChange = new Subscribers<[name: string]>()
+  /** Called after the registration of a node, or the settings that clients gave it, have changed. */
+  readonly onBrokerChange = new Subscribers<[nodeId: number]>()
   readonly configs = new ResourceConfigs()
   readonly clientQuotas = new ClientQuotas()
   readonly credentials = new Credentials()
@@ -265,6 +267,8 @@ export class Metadata {
         return
       case 'config':
         this.configs.replay(change)
+        if (change.resourceType === ConfigResource.BROKER && change.resourceName !== '')
+          this.onBrokerChange.notify(Number(change.resourceName))
         return
       case 'producerIds':
         this.#nextProducerId = change.nextProducerId
@@ -292,6 +296,7 @@ export class Metadata {
     )
     if (reported.length > 0) this.#reported.set(nodeId, new Map(reported))
     else this.#reported.delete(nodeId)
+    this.onBrokerChange.notify(nodeId)
   }
 
   #replayAccess(change: AccessChange): void {

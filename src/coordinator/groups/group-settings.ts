@@ -12,7 +12,7 @@ export interface GroupSettings {
   groupInitialRebalanceDelayMs: number
   groupMaxSize: number
   offsetMetadataMaxBytes: number
-  offsetsRetentionMinutes: number
+  offsetsRetentionMinutes(): number
   offsetsRetentionCheckIntervalMs: number
   /** Maximum number of groups on this node. */
   groupsMax: number
@@ -106,7 +106,7 @@ export const GROUP_SETTINGS: Readonly<GroupSettings> = {
   groupInitialRebalanceDelayMs: 3_000,
   groupMaxSize: GROUP_SIZE_MAX,
   offsetMetadataMaxBytes: 4_096,
-  offsetsRetentionMinutes: 10_080,
+  offsetsRetentionMinutes: () => 10_080,
   offsetsRetentionCheckIntervalMs: 600_000,
   groupsMax: GROUPS_MAX,
   memoryBytes: () => 536_870_912,

@@ -191,7 +191,7 @@ async function expireGroup(
   pauseAfter: (count: number) => Promise<void>,
 ): Promise<void> {
   const { id } = entry.group
-  const retentionMs = partition.settings.offsetsRetentionMinutes * 60_000
+  const retentionMs = partition.settings.offsetsRetentionMinutes() * 60_000
   const isGoing = (offset: StoredOffset) =>
     isLeftover(offset, topics) || isExpired(entry.group, offset, ageOf, retentionMs)
   const read = async () => {

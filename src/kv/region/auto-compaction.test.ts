@@ -33,8 +33,8 @@ async function start(retention: Retention) {
     logBytesMin: 1 << 30,
   })
   const store = storeOf(region, clock).compactable
-  const holds = new HistoryHolds(clock, HOUR_MS)
-  open.push(new AutoCompaction({ store, clock, retention, holds }), region)
+  const holds = new HistoryHolds(clock, () => HOUR_MS)
+  open.push(new AutoCompaction({ store, clock, retention: () => retention, holds }), region)
   await clock.advance(MINUTE_MS / 2)
   /** Returns the compacted revision after a number of minutes. */
   const after = async (minutes: number) => {

@@ -24,12 +24,15 @@ export interface Compactable {
 export interface AutoCompactionOptions {
   store: Compactable
   clock: Clock
-  retention: Retention
+  /** Returns undefined while everything stays. */
+  retention: () => Retention | undefined
   holds: HistoryHolds
 }
 
 const HOUR_MS = 3_600_000
 const REVISIONS_ROUND_MS = 300_000
+/** Time between two looks at the retention while everything stays. */
+const PAUSED_ROUND_MS = 5_000
 /** Number of times that the revision is noted between two compactions. */
 const NOTES = 10
 
@@ -38,9 +41,20 @@ export function parseRetentionMs(text: string): number {
   return /^\d+$/.test(text) ? Number(text) * HOUR_MS : parseDurationMs(text)!
 }
 
+/** Returns a retention that keeps what either keeps. A time and a number cannot be compared. */
+export function longerRetention(a: Retention | undefined, b: Retention | undefined): Retention | undefined {
+  if (!a || !b) return undefined
+  if ('ms' in a) return 'ms' in b ? { ms: Math.max(a.ms, b.ms) } : undefined
+  return 'revisions' in b ? { revisions: Math.max(a.revisions, b.revisions) } : undefined
+}
+
+function roundMsOf(retention: Retention | undefined): number {
+  if (!retention) return PAUSED_ROUND_MS
+  return 'ms' in retention ? Math.max(1, Math.min(retention.ms, HOUR_MS) / NOTES) : REVISIONS_ROUND_MS
+}
+
 export class AutoCompaction {
   readonly #options: AutoCompactionOptions
-  readonly #roundMs: number
   /** Revisions at the times of the last rounds, the oldest first. */
   #notes: { readonly at: number; readonly revision: number }[] = []
   #lastAt: number
@@ -48,10 +62,7 @@ export class AutoCompaction {
 
   constructor(options: AutoCompactionOptions) {
     this.#options = options
-    const { clock, retention } = options
-    this.#lastAt = clock.mono()
-    this.#roundMs =
-      'ms' in retention ? Math.max(1, Math.min(retention.ms, HOUR_MS) / NOTES) : REVISIONS_ROUND_MS
+    this.#lastAt = options.clock.mono()
     this.#note()
     this.#schedule()
   }
@@ -62,7 +73,8 @@ export class AutoCompaction {
   }
 
   #schedule(): void {
-    this.#timer = this.#options.clock.after(this.#roundMs, () => void this.#round(), 'kv-compaction')
+    const { clock, retention } = this.#options
+    this.#timer = clock.after(roundMsOf(retention()), () => void this.#round(), 'kv-compaction')
   }
 
   async #round(): Promise<void> {
@@ -87,8 +99,12 @@ export class AutoCompaction {
 
   /** Returns the revision up to which the store may be compacted now; 0 if there is none. */
   #findRevision(): number {
-    const { store, clock, retention } = this.#options
-    if ('revisions' in retention) return store.revision - retention.revisions
+    const { store, clock } = this.#options
+    const retention = this.#options.retention()
+    if (!retention || 'revisions' in retention) {
+      this.#notes = []
+      return retention ? store.revision - retention.revisions : 0
+    }
     const now = clock.mono()
     const young = this.#notes.findIndex(({ at }) => at > now - retention.ms)
     if (young < 1 || now - this.#lastAt < Math.min(retention.ms, HOUR_MS)) return 0

@@ -8,12 +8,12 @@ import type { Clock } from '../../base/clock.ts'
 
 export class HistoryHolds {
   readonly #clock: Clock
-  readonly #delayMs: number
+  readonly #delayMs: () => number
   readonly #holds = new Map<string, { readonly revision: number; readonly untilMs: number }>()
   /** The compactions that wait, the oldest first. */
   #delayed: { readonly revision: number; readonly sinceMs: number }[] = []
 
-  constructor(clock: Clock, delayMs: number) {
+  constructor(clock: Clock, delayMs: () => number) {
     this.#clock = clock
     this.#delayMs = delayMs
   }
@@ -30,7 +30,7 @@ export class HistoryHolds {
     const held = Math.min(...Array.from(this.#holds.values(), ({ revision }) => revision))
     const delayed = this.#delayed.filter(({ revision }) => revision > held)
     if (due > (delayed.at(-1)?.revision ?? held)) delayed.push({ revision: due, sinceMs: nowMs })
-    const overdue = delayed.findLastIndex(({ sinceMs }) => nowMs - sinceMs >= this.#delayMs)
+    const overdue = delayed.findLastIndex(({ sinceMs }) => nowMs - sinceMs >= this.#delayMs())
     this.#delayed = delayed.slice(Math.max(overdue, 0))
     return Math.min(due, delayed[overdue]?.revision ?? held)
   }

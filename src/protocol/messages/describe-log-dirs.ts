@@ -1,7 +1,7 @@
 /**
  * DescribeLogDirs: returns the log directories of a broker, with the replicas in them and their sizes.
  *
- * `keysTimeoutMs`, `keys`, `remoteBytes`, `isFull` and `remoteProblem` are Loggerhead's own fields.
+ * The fields with tags from `OWN_TAGS` on are Loggerhead's own.
  *
  * v4 adds the total and the usable bytes of each directory. v5 adds whether a directory is cordoned, which
  * means that it gets no new replicas.
@@ -46,5 +46,10 @@ export const DescribeLogDirs = api(35, 'DescribeLogDirs', {
     }),
     /** The problem that this broker has with tiered storage. Usually empty. */
     remoteProblem: string.since(2).tagged(OWN_TAGS),
+    /** Further findings for `cluster health`. Several brokers may report the same one. */
+    warnings: arrayOf(string)
+      .default([])
+      .since(2)
+      .tagged(OWN_TAGS + 1),
   },
 })

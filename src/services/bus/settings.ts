@@ -70,7 +70,7 @@ export const settings = {
 }
 
 function networks(doc: string): Setting<readonly string[]> {
-  const texts = list('', { doc })
+  const texts = list('', { mustAgree: true, doc })
   return {
     ...texts,
     allowed: 'a list of IP addresses or ranges such as 10.1.0.0/16, separated by commas',

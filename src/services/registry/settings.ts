@@ -17,7 +17,8 @@ export const settings = {
       'FULL',
       'FULL_TRANSITIVE',
     ],
-    doc: 'The compatibility level of subjects for which the registry stores none. Give all brokers the same.',
+    mustAgree: true,
+    doc: 'The compatibility level of subjects for which the registry stores none.',
   }),
   'loggerhead.schemas.contexts.max': int(1_000, {
     min: 0,

@@ -43,6 +43,8 @@ export interface CleanerOptions {
    * replica.
    */
   floorOf?: (log: PartitionLog) => number
+  /** Returns true while topics must not be compacted. Blob logs still lose their garbage. */
+  isPaused?: () => boolean
   /** Returns true while the feature level allows only guards of version 1. */
   hasOldGuards?: () => boolean
 }
@@ -221,6 +223,7 @@ export class Cleaner {
     if (!settings.isCompacted || settings.isIndexed || log.segments.length < 2) return undefined
     // With two cleaners, a consumer could read an old value in the bucket, and miss its tombstone here.
     if (settings.tier || !this.#isCleanable(log)) return undefined
+    if (this.#options.isPaused?.()) return undefined
     const sealed = log.segments.slice(0, -1)
     const needsTimes = settings.minCompactionLagMs > 0
     const needsFirstTimes = Number.isFinite(settings.maxCompactionLagMs)

@@ -28,6 +28,8 @@ export interface RetentionOptions {
   logger: Logger
   /** The setting `log.retention.check.interval.ms`. */
   intervalMs: number
+  /** Returns true while the settings of the logs may be outdated. Nothing expires then. */
+  isPaused?: () => boolean
   /** Returns the offsets in the bucket, if the log is tiered. */
   tierOf?: (log: PartitionLog) => TierOffsets | undefined
 }
@@ -166,6 +168,7 @@ export class RetentionKeeper {
       await log.takeTurn(() => removeLeftovers(log, directory.environment))
       this.#swept.add(log)
     }
+    if (this.#options.isPaused?.()) return
     const { ageOf } = this.#options.time
     this.counters.producers += log.producers.removeExpired(ageOf)
     if (log.isFollowing) return followRoll(log)

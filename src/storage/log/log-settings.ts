@@ -69,3 +69,25 @@ export const DEFAULT_LOG_SETTINGS: LogSettings = {
 
 /** Settings of a log that retention and compaction must not change. */
 export const KEEP_EVERYTHING: LogSettings = { ...DEFAULT_LOG_SETTINGS, isDeleted: false, isCompacted: false }
+
+/** Returns `own`, changed so that the log deletes nothing that it would keep with `other`. */
+export function keepingMost(own: LogSettings, other: LogSettings): LogSettings {
+  return {
+    ...own,
+    ...longerRetention(own, other),
+    isDeleted: own.isDeleted && other.isDeleted,
+    isCompacted: own.isCompacted && other.isCompacted,
+    minCompactionLagMs: Math.max(own.minCompactionLagMs, other.minCompactionLagMs),
+    maxCompactionLagMs: Math.max(own.maxCompactionLagMs, other.maxCompactionLagMs),
+    deleteRetentionMs: Math.max(own.deleteRetentionMs, other.deleteRetentionMs),
+    tier: own.tier && { ...own.tier, local: longerRetention(own.tier.local, other.tier?.local ?? other) },
+  }
+}
+
+function longerRetention(a: TierSettings['local'], b: TierSettings['local']): TierSettings['local'] {
+  const larger = (x: number, y: number) => (x < 0 || y < 0 ? -1 : Math.max(x, y))
+  return {
+    retentionMs: larger(a.retentionMs, b.retentionMs),
+    retentionBytes: larger(a.retentionBytes, b.retentionBytes),
+  }
+}

@@ -3,12 +3,15 @@ import { boolean, int, password, string } from '../setting.ts'
 
 export const storeSettings = {
   'remote.log.storage.system.enable': boolean(false, {
+    mustAgree: true,
     doc: 'Whether topics can use tiered storage. It needs loggerhead.remote.url.',
   }),
   'loggerhead.remote.url': string(null, {
+    mustAgree: true,
     doc: 'Where tiered topics keep their history: s3://BUCKET/PREFIX, or file:///FOLDER. It must be the same place for all brokers of a cluster.',
   }),
   'loggerhead.remote.endpoint': string(null, {
+    mustAgree: true,
     doc: 'URL of the S3 API, such as http://seaweed:8333. Unset: Amazon S3.',
   }),
   'loggerhead.remote.region': string(null, {

@@ -5,11 +5,13 @@ export const tierSettings = {
   'log.local.retention.bytes': long(-2, {
     min: -2,
     dynamic: true,
+    mustAgree: true,
     doc: 'Size of a tiered partition on the disk, above which uploaded segments are deleted there. −2 means log.retention.bytes, and for a compacted topic at most the size of a segment.',
   }),
   'log.local.retention.ms': long(-2, {
     min: -2,
     dynamic: true,
+    mustAgree: true,
     doc: 'Age at which the uploaded segments of a tiered partition are deleted from the disk. −2 means log.retention.ms, and for a compacted topic at most the time of a segment.',
   }),
   'log.remote.copy.lag.bytes': long(-1, {
@@ -27,10 +29,12 @@ export const tierSettings = {
     doc: 'Size of the folder remote-cache in the first log directory, which keeps records that were read from the bucket. 0 means no folder.',
   }),
   'loggerhead.remote.copy.secrets': boolean(false, {
+    mustAgree: true,
     doc: 'Whether the snapshots in the store also have the users with their hashed passwords, the access rules and the key-value store.',
   }),
   'loggerhead.remote.delete.delay.ms': long(3_600_000, {
     min: 1,
+    mustAgree: true,
     doc: 'Time for which an object stays in the bucket after its records have expired or were replaced, for those who still read it.',
   }),
   'loggerhead.remote.piece.bytes': int(32 << 20, {
@@ -44,6 +48,7 @@ export const tierSettings = {
   }),
   'loggerhead.remote.snapshot.interval.ms': long(600_000, {
     min: 0,
+    mustAgree: true,
     doc: 'Time between two snapshots of the topics, group offsets and schemas, which a restore needs. 0 means no snapshots.',
   }),
   'loggerhead.remote.upload.interval.ms': long(300_000, {

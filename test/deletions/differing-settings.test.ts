@@ -1,0 +1,231 @@
+/**
+ * Broker 1 would delete something that broker 3 would keep.
+ *
+ * @module-tag system
+ */
+import { describe, expect, test } from 'vitest'
+import { readHealth } from '../../src/cli/cluster-health.ts'
+import { alterConfigs } from '../../src/client/admin/configs.ts'
+import { commitOffsets, fetchCommitted } from '../../src/client/group-offsets.ts'
+import { Producer } from '../../src/client/producer.ts'
+import { deleteTopics } from '../../src/client/topics.ts'
+import type { BrokerSettings } from '../../src/embedded/settings.ts'
+import { ListTransactions } from '../../src/protocol/messages/list-transactions.ts'
+import { QueueScene } from '../support/queue-scene.ts'
+import { SimulatedCluster } from '../support/simulated-cluster.ts'
+import { TIERING, TierScene } from '../support/tier-scene.ts'
+import { TransactionalClient } from '../support/transactional-client.ts'
+
+const MONTH_MS = 30 * 86_400_000
+const QUICK = {
+  'log.retention.check.interval.ms': 500,
+  'log.cleaner.backoff.ms': 500,
+  'log.cleaner.min.cleanable.ratio': 0,
+  'log.roll.ms': 1,
+  'offsets.retention.check.interval.ms': 500,
+  'transaction.remove.expired.transaction.cleanup.interval.ms': 500,
+}
+
+/** Broker 1 leads the topic `t`, and broker 2 follows. */
+function play(settings: BrokerSettings, story: (scene: TierScene) => Promise<void>) {
+  return SimulatedCluster.playOn({ brokers: 3, settings: { ...QUICK, ...settings } }, async cluster => {
+    await cluster.createTopic('t', [[1, 2]])
+    await story(new TierScene(cluster))
+  })
+}
+
+async function restart(cluster: SimulatedCluster, nodeId: number, settings: BrokerSettings = {}) {
+  await cluster.brokers.get(nodeId)?.close()
+  await cluster.start(nodeId, settings)
+  await cluster.pause(500)
+}
+
+/** Writes month-old records, each in a segment of its own. `a:1` is a key with its value. */
+async function write({ cluster }: TierScene, records = ['a:1', 'a:2', 'b:1']) {
+  await cluster.client.requireTopic('t')
+  const producer = new Producer(cluster.client)
+  for (const record of records) {
+    const [key = null, value = null] = record.split(':').map(text => Buffer.from(text))
+    const timestamp = cluster.client.clock.wall() - MONTH_MS
+    await producer.send('t', { key, value, headers: [], timestamp, partition: 0 })
+    await producer.flush()
+    await cluster.pause(10)
+  }
+}
+
+function set({ cluster }: TierScene, broker: string, name: string, value: string) {
+  return alterConfigs(cluster.client, { type: 'broker', name: broker }, [{ operation: 'set', name, value }])
+}
+
+const reasonOf = ({ cluster }: TierScene) =>
+  cluster.brokers
+    .get(1)!
+    .health()
+    .find(({ name }) => name === 'settings')?.reason
+
+test('a broker that joins without the retention of the others deletes nothing, and health names it', () =>
+  play({ 'log.retention.hours': -1 }, async scene => {
+    const { cluster } = scene
+    await cluster.start(4, { 'log.retention.hours': 168 })
+    await deleteTopics(cluster.client, ['t'])
+    await cluster.createTopic('t', [[4, 1, 2]])
+    await write(scene)
+    await cluster.pause(2_000)
+    expect(cluster.leadersOf('t', 1)).toEqual([4])
+    expect(await scene.consume('t')).toHaveLength(3)
+    expect(reasonOf(scene)).toMatch(
+      'log.retention.hours=-1 on brokers 1, 2, 3, but log.retention.hours=168 on broker 4.',
+    )
+    const { healthy, warnings } = await readHealth(cluster.client)
+    expect([healthy, warnings.filter(text => text === reasonOf(scene)).length]).toEqual([true, 1])
+    await restart(cluster, 4, { 'log.retention.hours': 168, 'log.retention.ms': -1 })
+    expect(reasonOf(scene)).toBeUndefined()
+  }))
+
+interface Case {
+  readonly deleting: BrokerSettings
+  readonly keeping: BrokerSettings
+  readonly waitMs?: number
+  readonly create?: (scene: TierScene) => Promise<unknown>
+  readonly isKept?: (scene: TierScene) => Promise<boolean> | boolean
+}
+
+const COMPACT = { 'log.cleanup.policy': 'compact' }
+const FOREVER = { 'log.retention.ms': -1 }
+const writeTiered = (scene: TierScene) =>
+  scene.alter('t', { 'remote.storage.enable': true }).then(() => write(scene))
+const callStore = ({ cluster }: TierScene, method: string, more = {}) =>
+  cluster.portOf(1).fetch(`POST /v3/kv/${method}`, JSON.stringify({ key: btoa('a'), ...more }))
+
+async function beginTransaction({ cluster }: TierScene) {
+  await cluster.createTopic('__transaction_state', [[1]])
+  const timeouts = { transactionTimeoutMs: 60_000, requestTimeoutMs: 5_000 }
+  await new TransactionalClient(cluster.client, {
+    transactionalId: 'a',
+    protocol: 'new',
+    ...timeouts,
+  }).start()
+}
+
+const cases: Record<string, Case> = {
+  'old records': { deleting: {}, keeping: { 'log.retention.hours': 1_000 } },
+  'records beyond a size': {
+    deleting: { ...FOREVER, 'log.retention.bytes': 1 },
+    keeping: { 'log.retention.bytes': -1 },
+  },
+  'the old records of a compacted topic': { deleting: {}, keeping: COMPACT },
+  'replaced values': { deleting: { ...FOREVER, ...COMPACT }, keeping: { 'log.cleanup.policy': 'delete' } },
+  'replaced values without a cleaner': { deleting: COMPACT, keeping: { 'log.cleaner.enable': false } },
+  'young replaced values on a follower': {
+    deleting: COMPACT,
+    keeping: { 'log.cleaner.min.compaction.lag.ms': 2 * MONTH_MS },
+    isKept: scene => scene.nodeOf(2).partitions.require('t', 0).log.cleanedTo <= 0,
+  },
+  'records in the remote store': { deleting: TIERING, keeping: FOREVER, create: writeTiered },
+  'local copies of uploaded records': {
+    deleting: { ...TIERING, ...FOREVER, 'log.local.retention.ms': 1 },
+    keeping: { 'log.local.retention.ms': -2 },
+    create: writeTiered,
+    isKept: scene => scene.leader('t').log.startOffset === 0,
+  },
+  'committed offsets': {
+    deleting: { 'offsets.retention.minutes': 1 },
+    keeping: { 'offsets.retention.minutes': 100 },
+    waitMs: 62_000,
+    async create({ cluster }) {
+      await cluster.createTopic('__consumer_offsets', [[1]])
+      await cluster.client.requireTopic('t')
+      await commitOffsets(cluster.client, 'g', [{ topic: 't', partition: 0, offset: 0 }])
+    },
+    isKept: async ({ cluster }) => (await fetchCommitted(cluster.client, 'g')).length === 1,
+  },
+  'transactional ids': {
+    deleting: { 'transactional.id.expiration.ms': 1_000 },
+    keeping: { 'transactional.id.expiration.ms': 100_000 },
+    create: beginTransaction,
+    async isKept({ cluster }) {
+      const listed = await cluster.ask(1, ListTransactions, { stateFilters: [], producerIdFilters: [] })
+      return listed.transactionStates.length === 1
+    },
+  },
+  'old revisions of keys': {
+    deleting: { 'loggerhead.kv.compaction.retention': '1s' },
+    keeping: { 'loggerhead.kv.compaction.mode': 'off' },
+    waitMs: 8_000,
+    create: scene => callStore(scene, 'put').then(() => callStore(scene, 'put')),
+    isKept: async scene => (await callStore(scene, 'range', { revision: 2 })).status === 200,
+  },
+  topics: {
+    deleting: {},
+    keeping: { 'delete.topic.enable': false },
+    isKept: async ({ cluster }) => (await deleteTopics(cluster.client, ['t']))[0]!.error !== undefined,
+  },
+}
+
+describe('until the last broker agrees, even one that is down, the cluster keeps', () => {
+  const hasAll = async (scene: TierScene) => (await scene.consume('t')).length === 3
+  test.for(Object.entries(cases))('%s', ([, { create = write, isKept = hasAll, waitMs = 4_000, ...one }]) =>
+    play(one.deleting, async scene => {
+      await restart(scene.cluster, 3, one.keeping)
+      await create(scene)
+      scene.crash(3)
+      await scene.cluster.pause(waitMs)
+      expect(await isKept(scene)).toBe(true)
+      expect(reasonOf(scene)).toMatch(/on brokers 1, 2, but .* on broker 3/)
+      await restart(scene.cluster, 3)
+      await scene.cluster.pause(Math.min(waitMs, 8_000))
+      expect([await isKept(scene), reasonOf(scene)]).toEqual([false, undefined])
+    }),
+  )
+})
+
+test('a value that a client gives to one broker counts too, and one for all brokers ends the difference', () =>
+  play({ 'log.retention.hours': -1 }, async scene => {
+    await write(scene)
+    await set(scene, '1', 'log.retention.ms', '1000')
+    await set(scene, '3', 'log.cleaner.delete.retention.ms', `${MONTH_MS}`)
+    await scene.cluster.pause(2_000)
+    expect(await scene.consume('t')).toHaveLength(3)
+    expect(scene.leader('t').log.settings.deleteRetentionMs).toBe(MONTH_MS)
+    await set(scene, '', 'log.retention.ms', '1000')
+    await scene.cluster.pause(2_000)
+    expect(await scene.consume('t')).toEqual([])
+  }))
+
+test('a broker obeys a retention that was raised while it was down', () =>
+  play({}, async scene => {
+    await scene.cluster.brokers.get(1)!.close()
+    await scene.cluster.pause(3_000)
+    await scene.cluster.client.refresh([])
+    await set(scene, '', 'log.retention.ms', '-1')
+    await scene.cluster.start(1)
+    await scene.cluster.pause(2_000)
+    await scene.moveLeader('t', 1)
+    await write(scene)
+    await scene.cluster.pause(2_000)
+    expect(await scene.consume('t')).toHaveLength(3)
+  }))
+
+test('a broker that knows no controller deletes nothing, because its settings may be outdated', () =>
+  play({ 'log.retention.ms': 5_000 }, async scene => {
+    await scene.cluster.createTopic('lone', [[1]])
+    await scene.produce('lone', ['a'])
+    for (const nodeId of [2, 3]) scene.crash(nodeId)
+    await scene.cluster.pause(8_000)
+    expect(scene.leader('lone').logStartOffset).toBe(0)
+    await scene.cluster.start(2)
+    await scene.cluster.until(() => scene.leader('lone').logStartOffset === 1)
+  }))
+
+test('a job is given up only after the deliveries that every broker allows', () =>
+  QueueScene.play({ brokers: 3, settings: { 'group.share.delivery.count.limit': 2 } }, async scene => {
+    await scene.produce(1)
+    const worker = await scene.worker('ann')
+    const deliveries = [await worker.fetch(1, 1_000)]
+    await restart(scene.cluster, 3, { 'group.share.delivery.count.limit': 3 })
+    while (deliveries.at(-1) !== '') {
+      await worker.send('release', 0)
+      deliveries.push(await worker.fetch())
+    }
+    expect(deliveries).toEqual(['0', '0#2', '0#3', ''])
+  }))
