@@ -8,7 +8,8 @@
  * replicas wait for the first one while that work goes on. Otherwise the fastest broker would lead them all.
  *
  * A campaign must end before the next one begins. The delays are made for a fast network, so they count on a
- * clock of their own, which runs slower while round trips are long.
+ * clock of their own, which runs slower while round trips are long. Votes also wait for disks. So a replica
+ * gives each term more time if its own disk is slow, or if earlier terms have ended without a leader.
  */
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
@@ -30,6 +31,13 @@ const CAMPAIGNS_MAX = 500
 const LATE_MS = 50
 /** A disk that has not finished a write for this number of timeouts hangs. */
 const STALLS = 3
+/** The longest synced write for which the delays are enough. */
+const SYNC_MS = 100
+/** The vote of the candidate, that of a voter and the line of the term may each wait for an earlier write. */
+const SYNCS_PER_ELECTION = 6
+/** Number of terms without a leader that a split vote explains. Each further one doubles the wait. */
+const QUICK_TERMS = 2
+const BACKOFF_MS = 400
 /** With more new replicas than this without a leader, a large topic is being opened. */
 const NEW_REPLICAS_MAX = 16
 /** That work has ended when no new replica has come, or got its first replica as leader, for this time. */
@@ -56,6 +64,8 @@ export class Campaigns {
   readonly #leaderless = new Map<Replica, number>()
   /** Those of them that have never had a leader, and since when. */
   readonly #new = new Map<Replica, number>()
+  /** The newest term in which each of them was due, and the number of such terms. */
+  readonly #terms = new Map<Replica, { readonly term: number; readonly count: number }>()
   #openingEndsAt = Number.NEGATIVE_INFINITY
   #timer: Timer | undefined
   /** Time of the next campaign; Infinity if none is due. */
@@ -110,6 +120,7 @@ export class Campaigns {
   /** Called when a replica has a leader, or is gone. */
   forget(replica: Replica): void {
     this.#leaderless.delete(replica)
+    this.#terms.delete(replica)
     if (!this.#new.delete(replica)) return
     // A takeover by another replica is no sign that the first one's broker is still at work.
     const [first] = replica.voters.members
@@ -169,6 +180,18 @@ export class Campaigns {
     return delayMs + (replica.log.isWritable ? 0 : RETRY_MS * 2)
   }
 
+  /** Returns how much longer a replica that is due waits for the election of its term. It does so once. */
+  #takeExtension(replica: Replica): number {
+    const { term, log, isReplicated } = replica
+    const last = this.#terms.get(replica)
+    if (last?.term === term || term < 0 || !isReplicated) return 0
+    const count = last?.count ?? 0
+    this.#terms.set(replica, { term, count: count + 1 })
+    const backoffMs = count < QUICK_TERMS ? 0 : BACKOFF_MS * 2 ** (count - QUICK_TERMS)
+    const diskMs = log.syncMs > SYNC_MS ? SYNCS_PER_ELECTION * log.syncMs : 0
+    return Math.min(Math.max(backoffMs, diskMs), this.#options.timeoutMs * STALLS)
+  }
+
   /** Returns the place of a replica among those whose brokers can be reached. */
   #rankOf({ id: own, voters }: Replica): number {
     const alive = voters.members.filter(id => this.#options.isAlive(nodeOf(id)))
@@ -199,6 +222,11 @@ export class Campaigns {
     for (const [replica, at] of this.#leaderless) {
       if (at > now) continue
       if (left-- === 0) break
+      const extensionMs = Math.ceil(this.#takeExtension(replica) / slowdown)
+      if (extensionMs > 0) {
+        this.#leaderless.set(replica, now + extensionMs + random.below(extensionMs))
+        continue
+      }
       const isFirst = this.#rankOf(replica) === 0
       // A voter with a slow link refuses until it has missed the leader too. So the first replica asks again
       // after one or two round trips, before the turn of the next one has come.

@@ -19,7 +19,10 @@ export interface LeadershipTransfersOptions {
   find: (key: string) => Replica | undefined
 }
 
-/** Time, plus two round trips, after which a leader serves again if its successor has not taken over. */
+/**
+ * Time, plus two round trips and two synced writes, after which a leader serves again if its successor has
+ * not taken over.
+ */
 const PATIENCE_MS = 500
 
 export class LeadershipTransfers {
@@ -46,12 +49,14 @@ export class LeadershipTransfers {
   receive({ successor, groups }: DecodedOf<typeof TransferLeadership>): void {
     const { clock, nodeId, find, links } = this.#options
     const leaving = new Map<Replica, number>()
+    let syncMs = 0
     for (const group of groups) {
       const { term } = group
       const replica = find(groupKey(namedGroup(group)))
       if (!replica?.isServing || replica.term !== term) continue
       if (successor === nodeId || !replica.inSync.includes(successor)) continue
       leaving.set(replica, term)
+      syncMs = Math.max(syncMs, replica.log.syncMs)
       replica.transferLeadership(successor)
     }
     if (leaving.size === 0) return
@@ -59,6 +64,6 @@ export class LeadershipTransfers {
       for (const [replica, term] of leaving)
         if (replica.isLeader && replica.term === term) replica.keepLeading()
     }
-    clock.after(PATIENCE_MS + 2 * links.roundTripMs, resume, 'hand-over')
+    clock.after(PATIENCE_MS + 2 * (links.roundTripMs + syncMs), resume, 'hand-over')
   }
 }

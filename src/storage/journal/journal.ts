@@ -118,6 +118,8 @@ export class Journal {
   readonly counters = { rounds: 0, syncedRounds: 0, bytes: 0, flights: 0, directFlights: 0 }
   /** The times that the synced rounds took. */
   readonly syncSeconds = new Histogram(SECONDS_BOUNDS)
+  /** The same for the last few of them, in milliseconds, and in no order. */
+  readonly recentSyncMs = [0, 0, 0, 0, 0]
 
   constructor(options: JournalOptions) {
     this.#options = options
@@ -150,6 +152,12 @@ export class Journal {
    */
   get stalledMs(): number {
     return Math.max(0, this.#options.clock.mono() - this.#writingSince)
+  }
+
+  /** The time that a synced write takes at present: the median of the last few. */
+  get syncMs(): number {
+    const sorted = this.recentSyncMs.toSorted((a, b) => a - b)
+    return sorted[sorted.length >> 1]!
   }
 
   get failure(): Error | undefined {
@@ -441,7 +449,11 @@ export class Journal {
   }
 
   #finishRound(round: Round, ref: BufferRef, frame: Buffer, places: number[], sequence: number): void {
-    if (round.sync) this.syncSeconds.observe(this.stalledMs / 1_000)
+    if (round.sync) {
+      const { stalledMs, recentSyncMs } = this
+      this.syncSeconds.observe(stalledMs / 1_000)
+      recentSyncMs[this.counters.syncedRounds % recentSyncMs.length] = stalledMs
+    }
     this.#isRunning = false
     this.#writingSince = Infinity
     this.#writtenSequence = sequence

@@ -359,6 +359,11 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
     return this.#environment.journal.stalledMs
   }
 
+  /** The time that a synced write takes at present. */
+  get syncMs(): number {
+    return this.#environment.journal.syncMs
+  }
+
   requireUsable(): void {
     if (this.#damage) throw new KafkaError('KAFKA_STORAGE_ERROR', this.#damage.message)
     if (this.#isClosed) throw new KafkaError('NOT_LEADER_OR_FOLLOWER', `${this.folder} is closed`)
