@@ -71,6 +71,7 @@ export function openHousekeeping(options: HousekeepingOptions): Housekeeping {
     alertRatio: config.value('loggerhead.disk.alert.ratio'),
     onReserve: () => void retention.run({ urgent: true }),
   })
+  const { diskWatch } = options.cluster
   const { scrubber, repairs } = startRepairs(options)
   return {
     scrubber,
@@ -80,11 +81,13 @@ export function openHousekeeping(options: HousekeepingOptions): Housekeeping {
     cleaner,
     async start() {
       await space.start()
+      diskWatch?.start(root => space.refusalOf(root) !== undefined)
       retention.start(config.value('loggerhead.retention.initial.delay.ms'))
       if (config.value('log.cleaner.enable')) cleaner.start()
     },
     async close() {
       space.close()
+      diskWatch?.close()
       await Promise.all([retention.close(), cleaner.close(), scrubber.close(), repairs.close()])
     },
   }

@@ -19,6 +19,7 @@ import { peerLevelsOf, requireFit } from './controller/level-change.ts'
 import { directoriesOf } from './controller/placement.ts'
 import { Assignments } from './leadership/assignments.ts'
 import { CopyThrottle } from './leadership/copy-throttle.ts'
+import { DiskWatch } from './leadership/disk-watch.ts'
 import { findLeadership, type Leadership } from './leadership/find-leadership.ts'
 import { FirstLeaders } from './leadership/first-leaders.ts'
 import { LeaderCounts } from './leadership/leader-counts.ts'
@@ -61,6 +62,8 @@ export class Cluster {
   readonly lostReplicas: LostReplicas | undefined
   /** Undefined if this node is alone. */
   readonly leaderCounts: LeaderCounts | undefined
+  /** Undefined if this node is alone. */
+  readonly diskWatch: DiskWatch | undefined
   readonly isCordoned: (directory: LogDirectory) => boolean
   readonly #options: ClusterOptions
   /** Undefined until the start has replayed the metadata log. */
@@ -96,7 +99,10 @@ export class Cluster {
     this.peers = quorum?.peers ?? new Peers(nodeId, peerMetadata)
     this.leaderCounts = quorum && new LeaderCounts(metadata, quorum.gossip.hints)
     const returnMs = () => options.balance().returnMs
-    this.#preferredLeaders = replicas && new PreferredLeaders({ nodeId, metadata, replicas, clock, returnMs })
+    const disks = quorum && new DiskWatch({ nodeId, metadata, directories, quorum, clock, logger })
+    this.diskWatch = disks
+    this.#preferredLeaders =
+      replicas && disks && new PreferredLeaders({ nodeId, metadata, replicas, disks, clock, returnMs })
     this.#preferredLeaders?.start()
     this.#firstLeaders = new FirstLeaders(clock, () => replicas?.roundTripMs ?? 0)
     this.#registration = this.#createRegistration()

@@ -25,10 +25,10 @@ const fillDisk = (cluster: SimulatedCluster, id: number, leftBytes: number) => {
   })
 }
 
-test('while the disk of the leader is nearly full, no broker takes keys, and all of them read and delete', () =>
+test('while the disks of a majority are nearly full, no broker takes keys, and all of them read and delete', () =>
   SimulatedCluster.play(async cluster => {
     const [leader, follower] = await openStores(cluster)
-    await fillDisk(cluster, leader!.id, RESERVE / 2)
+    for (const { id } of [leader!, follower!]) await fillDisk(cluster, id, RESERVE / 2)
     await cluster.pause(3_000)
     expect(await follower!.store.alarms()).toEqual([{ memberId: BigInt(leader!.id), alarm: 1 }])
     for (const { store } of [leader!, follower!]) {
@@ -43,10 +43,11 @@ test('while the disk of the leader is nearly full, no broker takes keys, and all
     expect(await leader!.store.alarms()).toEqual([])
   }, settings))
 
-test('a leader whose log cannot be written refuses at once', () =>
+test('a leader whose log cannot be written, and that cannot hand over, refuses at once', () =>
   SimulatedCluster.play(async cluster => {
     const [leader, follower] = await openStores(cluster)
     await fillDisk(cluster, leader!.id, NEARLY_NOTHING)
+    await fillDisk(cluster, follower!.id, RESERVE / 2)
     await cluster.pause(3_000)
     const begin = cluster.client.clock.mono()
     await expect(leader!.store.put('a', 'new')).rejects.toThrow(FULL)

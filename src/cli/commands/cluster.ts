@@ -117,7 +117,7 @@ function stateOf(isReached: boolean, misses: readonly number[]): Cell {
 }
 
 const FULL_DISK =
-  'A broker with a full disk refuses writes to the partitions that it leads. Enlarge the disk, or delete records or topics. Never delete files in a data folder.'
+  'A broker with a full disk hands its partitions over if most of their replicas have room, and refuses writes otherwise. Enlarge the disk, or delete records or topics. Never delete files in a data folder.'
 
 async function showHealth(terminal: Terminal, options: HealthOptions): Promise<void> {
   const health = options.exitWhenHealthy

@@ -3,18 +3,20 @@
  *
  * While a broker is away, others lead its partitions. Without a return, they would keep this load after the
  * broker is back. Partitions return when a client asks for it, and when their preferred leader has been in
- * sync for some time. A broker that keeps failing thus gets none.
+ * sync for some time. A broker that keeps failing thus gets none. Nor does one whose disk is full or slow.
  */
 import { type Clock, pause, type Timer } from '../../base/clock.ts'
 import type { Claim } from '../links/leaders.ts'
 import { groupKey } from '../links/peer-frame.ts'
 import { type Metadata, nodesOf } from '../metadata/metadata.ts'
 import type { Replicas } from '../replica/replicas.ts'
+import type { DiskWatch } from './disk-watch.ts'
 
 export interface PreferredLeadersOptions {
   nodeId: number
   metadata: Metadata
   replicas: Replicas
+  disks: Pick<DiskWatch, 'mayTakeOver'>
   clock: Clock
   /** Returns how long a preferred leader must be in sync, or null if only clients ask for returns. */
   returnMs: () => number | null
@@ -87,11 +89,12 @@ export class PreferredLeaders {
     })
   }
 
-  /** Returns the partitions whose preferred leader is in sync, but does not lead. */
+  /** Returns the partitions whose preferred leader is in sync and could lead, but does not. */
   #findDisplaced(claims: readonly Claim[]): { claim: Claim; preferred: number }[] {
     return claims
       .map(claim => ({ claim, preferred: this.#preferredOf(claim) }))
       .filter(({ claim, preferred }) => preferred !== claim.nodeId && claim.inSync.includes(preferred))
+      .filter(({ claim, preferred }) => this.#options.disks.mayTakeOver(claim, preferred))
   }
 
   async #whenLed(batch: readonly { claim: Claim; preferred: number }[]): Promise<void> {

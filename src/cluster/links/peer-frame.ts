@@ -55,6 +55,7 @@ export const FrameKind = {
   GOSSIP: 31,
   CLAIMS_DIGEST: 32,
   RELAYED_CLAIMS: 33,
+  DISKS: 34,
 } as const
 export type FrameKind = (typeof FrameKind)[keyof typeof FrameKind]
 

@@ -158,6 +158,11 @@ export const Leaders = define('Leaders', {
   number: int64.tagged(1),
 })
 
+export const Disks = define('Disks', {
+  /** All log directories of the sender whose disks are not healthy; see `DiskState`. */
+  disks: arrayOf({ directoryId: uuid, hasMetadata: bool, isFull: bool, syncMs: int64 }),
+})
+
 export const Confirm = define('Confirm', {
   round: int64,
   /** `wantsLease` asks the receiver to promise that it replaces the leader only after some time. */

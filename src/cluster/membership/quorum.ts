@@ -131,6 +131,8 @@ export class Quorum {
   readonly onIntroduced = new Subscribers<[nodeId: number, registration: BrokerImage]>()
   /** Called when another broker says that the voters of its partitions may change. */
   readonly onVotersReady = new Subscribers<[nodeId: number, frame: Frame]>()
+  /** Called when another broker reports the state of its disks. */
+  readonly onDisks = new Subscribers<[nodeId: number, frame: Frame]>()
 
   constructor(options: QuorumOptions) {
     this.#options = options
@@ -417,6 +419,7 @@ export class Quorum {
     else if (frame.kind === FrameKind.DAMAGED) this.patchPeers.heard(nodeId, frame)
     else if (frame.kind === FrameKind.POSITIONS) this.rollbacks.receive(nodeId, frame)
     else if (frame.kind === FrameKind.VOTERS_READY) this.onVotersReady.notify(nodeId, frame)
+    else if (frame.kind === FrameKind.DISKS) this.onDisks.notify(nodeId, frame)
     else if (frame.kind === FrameKind.GROUPS && !this.admission.isMember(nodeId))
       this.#findInvitation(nodeId, frame)
     else this.replicas.receive(nodeId, frame, ref)

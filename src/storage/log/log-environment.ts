@@ -47,6 +47,8 @@ export interface LogEnvironment {
    * `isEssential` accept appends even on a full disk.
    */
   full: string | undefined
+  /** When the disk last refused an append with ENOSPC, on the monotonic clock. */
+  outOfSpaceAt?: number
   /** Whether the broker stops. Work that waits for space must then end. */
   isClosing: boolean
   /**

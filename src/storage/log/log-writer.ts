@@ -368,6 +368,7 @@ export class LogWriter implements JournalSource {
     const isFull = hasCode(error, 'ENOSPC')
     const answer = new KafkaError('KAFKA_STORAGE_ERROR', isFull ? 'the disk is full' : error.message)
     if (isFull) {
+      this.#environment.outOfSpaceAt = this.#environment.clock.mono()
       if (failed.some(flight => flight.sync)) this.#unsynced.missedSync()
       // The log is truncated before the producers get the error. Otherwise, batches that were reported as
       // failed could reappear after a restart.
