@@ -106,6 +106,7 @@ export async function openDirectories(
         identity: () => folder.identity,
         directoryId,
         wasUsed: folder.wasUsed,
+        hasOthers: Boolean(config.quorum),
         journalBytes,
         openFilesMax,
         inflateLimits,

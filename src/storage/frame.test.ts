@@ -3,9 +3,9 @@ import { CorruptionError } from '../base/disk.ts'
 import {
   FRAME_HEADER_BYTES,
   findFrame,
+  findLostFrame,
   framesIn,
   requireKnownVersion,
-  requireTorn,
   sealFrame,
 } from './frame.ts'
 import { UnknownVersionError } from './sealed-file.ts'
@@ -40,8 +40,10 @@ test('all whole frames in a part of a file are found, also after a damaged one',
 test('an unreadable sequence is corruption if a later frame knows that it was durable, and a torn write otherwise', () => {
   const missing = { sequence: 7, file: 'first.journal', position: 512 }
   const later = { ...HEADER, sequence: 9 }
-  requireTorn(missing, { ...later, durable: 6 }, 'second.journal', 0)
-  expect(() => requireTorn(missing, { ...later, durable: 7 }, 'second.journal', 0)).toThrow(CorruptionError)
+  expect(findLostFrame(missing, { ...later, durable: 6 }, 'second.journal', 0)).toBeUndefined()
+  expect(findLostFrame(missing, { ...later, durable: 7 }, 'second.journal', 0)).toBeInstanceOf(
+    CorruptionError,
+  )
 })
 
 test('a frame of another version is refused, and not taken for a torn write', () => {

@@ -24,8 +24,8 @@
  *
  * Each frame therefore records the last sequence number that was durable when the frame was written. If any
  * frame after the unreadable one shows that the unreadable frame was durable, the reason is corruption
- * (`requireTorn`). If no frame follows the last synced one, corruption of that frame cannot be detected,
- * because it looks like a torn write.
+ * (`findLostFrame`). No frame follows the last synced one, so each log also keeps this number in a place of its
+ * own, its witness.
  */
 import { crc32c } from '../base/crc32c.ts'
 import { CorruptionError } from '../base/disk.ts'
@@ -131,18 +131,18 @@ export function* framesIn(
 }
 
 /**
- * Checks that an unreadable frame is the result of a torn write. `later` is a frame after it. Throws
- * `CorruptionError` if `later` shows that the unreadable frame was durable.
+ * Checks that an unreadable frame is the result of a torn write. `later` is a frame after it. Returns the
+ * damage if `later` shows that the unreadable frame was durable.
  */
-export function requireTorn(
+export function findLostFrame(
   missing: { sequence: number; file: string; position: number },
   later: FrameHeader,
   laterFile: string,
   laterPosition: number,
-): void {
-  if (later.durable < missing.sequence) return
+): CorruptionError | undefined {
+  if (later.durable < missing.sequence) return undefined
   const witness = `the frame at position ${laterPosition} of ${laterFile}`
-  throw new CorruptionError(
+  return new CorruptionError(
     missing.file,
     missing.position,
     `sequence ${missing.sequence} is unreadable, and ${witness} shows that it was durable`,

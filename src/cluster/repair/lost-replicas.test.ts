@@ -7,6 +7,7 @@ import { describe, expect, test } from 'vitest'
 import { cutLog, recoverFolder, restoreSnapshot, takeSnapshot } from '../../../test/simulation/operator.ts'
 import { copyFolder } from '../../../test/support/copied-folder.ts'
 import { forgetWhileAnotherLags, OperatedCluster } from '../../../test/support/operated-cluster.ts'
+import { readWhole } from '../../base/disk.ts'
 import { ElectionType, electLeaders } from '../../client/admin/elections.ts'
 import { reassignPartitions } from '../../client/admin/reassignments.ts'
 import { commitOffsets, fetchCommitted } from '../../client/group-offsets.ts'
@@ -74,6 +75,26 @@ describe('a replica does not help to elect a leader that lacks its records', () 
       await Promise.all([started, world.start(1)])
       await world.expectNothingLost()
     }))
+
+  test.each([
+    ['its journal file', 'small', '/data/journal/00000000.journal'],
+    ['a segment', 'too large for the journal'.padEnd(200_000), `/data/t-0/${SEGMENT}`],
+  ])('after a kill, if %s was truncated before the newest record', (_, value, path) =>
+    OperatedCluster.play(async world => {
+      await world.cluster.pause(2_000)
+      await world.stop(3)
+      await world.append('t', value)
+      world.kill(1, 2)
+      const { disk } = world.host(2).boot()
+      const position = (await readWhole(disk, path)).indexOf(value)
+      await (await disk.open(path, { mode: 'write' })).truncate(position)
+      const started = world.start(2, 3)
+      await world.cluster.pause(5_000)
+      await Promise.all([started, world.start(1)])
+      await world.whenWhole()
+      for (const id of [1, 2, 3]) expect(await world.countOn(id)).toBe(2)
+    }),
+  )
 
   test('if its folder is a copy that was made while the broker ran', () =>
     OperatedCluster.play(async world => {

@@ -21,7 +21,6 @@
  */
 import type { Clock } from '../../base/clock.ts'
 import {
-  CorruptionError,
   type Disk,
   hasCode,
   LockedError,
@@ -241,6 +240,7 @@ async function findFirstSegment(disk: Disk, folder: string): Promise<number | un
 async function copyJournal(work: CopyWork, { from, to, identity }: CopiedDirectory): Promise<void> {
   const { disk } = work
   const tag = Buffer.from(identity.directoryId, 'base64url')
+  const isMoving = await isInUse(disk, from)
   for (let tries = 1; ; tries++) {
     await disk.removeDirectory(`${to}/journal`)
     await disk.makeDirectory(`${to}/journal`)
@@ -252,12 +252,9 @@ async function copyJournal(work: CopyWork, { from, to, identity }: CopiedDirecto
     }
     for (const name of [CHECKPOINT_FILE, META_FILE]) await copyFile(work, `${from}/${name}`, `${to}/${name}`)
     const checkpoint = await readCheckpoint(disk, to)
-    try {
-      await readJournal(disk, `${to}/journal`, tag, checkpoint!.sequence)
-      return
-    } catch (error) {
-      if (!(error instanceof CorruptionError) || tries === JOURNAL_TRIES) throw error
-    }
+    const { damage } = await readJournal(disk, `${to}/journal`, tag, checkpoint, { isMoving })
+    if (!damage) return
+    if (tries === JOURNAL_TRIES) throw damage
   }
 }
 

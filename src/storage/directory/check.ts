@@ -104,7 +104,8 @@ async function readKnowledge(
 ): Promise<DirectoryKnowledge | undefined> {
   try {
     const checkpoint = await readCheckpoint(disk, root)
-    const journal = await readJournal(disk, `${root}/journal`, directoryTag, checkpoint?.sequence ?? 0)
+    const journal = await readJournal(disk, `${root}/journal`, directoryTag, checkpoint)
+    if (journal.damage) throw journal.damage
     const replicas = new Map(checkpoint?.replicas.map(replica => [identityKey(replica), replica]))
     for (const [key, entries] of journal.entries) {
       if (entries.some(entry => entry.kind === EntryKind.REMOVED)) replicas.delete(key)

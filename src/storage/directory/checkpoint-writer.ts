@@ -52,7 +52,7 @@ const DIRECT_BYTES_BETWEEN = 1 << 30
 /** The facts about the directory itself that a checkpoint contains. */
 type DirectoryFacts = Pick<
   DirectoryCheckpoint,
-  'timeMs' | 'identity' | 'followedTo' | 'metadataIn' | 'metadataTerm' | 'rollback' | 'runs'
+  'timeMs' | 'identity' | 'followedTo' | 'metadataIn' | 'metadataTerm' | 'rollback' | 'runs' | 'journalFiles'
 >
 
 /** The part of a catalogue entry that describes the files of a log. */
@@ -80,6 +80,10 @@ export class CheckpointWriter {
   readonly #catalogue: Catalogue
   #running: Promise<void> | undefined
   #next: Promise<void> | undefined
+  /** Held while the checkpoint file is replaced. */
+  readonly #file = new Semaphore(1)
+  /** The checkpoint that was stored last, or whose write has failed. Its logs are synced in both cases. */
+  #newest: DirectoryCheckpoint | undefined
   #isClosed = false
   #directBytes = 0
   readonly #turns = new WeakMap<PartitionLog, Promise<void>>()
@@ -153,6 +157,21 @@ export class CheckpointWriter {
     return this.#whenIdle(() => this.#complete(log))
   }
 
+  /**
+   * Stores the newest checkpoint again, with the present list of the journal's files. Waits for no log, so the
+   * journal can wait for it.
+   */
+  storeJournalFiles(): Promise<void> {
+    return this.#store(() => ({ ...this.#newest!, journalFiles: this.#facts().journalFiles }))
+  }
+
+  #store(describe: () => DirectoryCheckpoint): Promise<void> {
+    return this.#file.run(() => {
+      this.#newest = describe()
+      return writeCheckpoint(this.#disk, this.#root, this.#newest)
+    })
+  }
+
   /** Calls `work` when no checkpoint runs or is requested, before another one can begin. */
   async #whenIdle<T>(work: () => Promise<T>): Promise<T> {
     while (this.#running ?? this.#next) await (this.#running ?? this.#next)!.catch(() => {})
@@ -189,12 +208,12 @@ export class CheckpointWriter {
     this.#directBytes = 0
     const obsolete: Snapshot[] = []
     await this.#forEachLog(logs, isUrgent, log => this.#checkpointLog(log, obsolete, isClean))
-    await writeCheckpoint(this.#disk, this.#root, {
+    await this.#store(() => ({
       sequence,
       isClean,
       ...this.#facts(),
       replicas: [...this.#catalogue.replicas],
-    })
+    }))
     this.#journal.release(sequence)
     for (const { log, offset } of obsolete) {
       // The snapshot at the beginning of a segment is kept. The log may have begun again at this offset.

@@ -6,6 +6,7 @@
  * are no longer needed.
  */
 import { type Disk, readIfExists, replaceFile } from '../../base/disk.ts'
+import type { JournalSizes } from '../journal/journal-trailer.ts'
 import { type HardState, NO_HARD_STATE, type ReplicaCheckpoint } from '../log/replica-checkpoint.ts'
 import { openSealedFile, sealFile } from '../sealed-file.ts'
 import type { FolderIdentity } from './folder-identity.ts'
@@ -40,6 +41,8 @@ export interface DirectoryCheckpoint {
    * checkpoint.
    */
   isClean: boolean
+  /** The files that may have frames after `sequence`. Missing in checkpoints of early versions. */
+  journalFiles?: JournalSizes | undefined
   /**
    * Time of the `RetentionClock` when the checkpoint was written. Missing in checkpoints of early versions.
    */

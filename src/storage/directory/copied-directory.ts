@@ -45,7 +45,7 @@ export function readCopiedJournal(
   checkpoint: DirectoryCheckpoint | undefined,
 ): Promise<JournalContents> {
   const tag = Buffer.from(directoryId, 'base64url')
-  return readJournal(disk, `${root}/journal`, tag, checkpoint?.sequence ?? 0, { isCopy: true })
+  return readJournal(disk, `${root}/journal`, tag, checkpoint, { isCopy: true })
 }
 
 /**

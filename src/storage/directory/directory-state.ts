@@ -2,9 +2,13 @@
  * Reads the state from which a log directory starts: its checkpoint, and the journal entries after it.
  *
  * Neither can be read without the other. If one of them is damaged or missing, the error says how the
- * operator can continue, and what is lost then.
+ * operator can continue, and what is lost then. Only a node of a cluster goes on with a damaged journal,
+ * because it gets its replicas from the others again.
  */
+
+import type { Clock } from '../../base/clock.ts'
 import { CorruptionError, type Disk } from '../../base/disk.ts'
+import type { Logger } from '../../base/logger.ts'
 import { JOURNAL_FOLDER, listJournalFiles } from '../journal/journal-files.ts'
 import { type JournalContents, readJournal } from '../journal/journal-recovery.ts'
 import { CHECKPOINT_FILE, type DirectoryCheckpoint, readCheckpoint } from './checkpoint.ts'
@@ -13,8 +17,8 @@ export interface DirectoryState {
   /** Undefined if the directory is new. */
   checkpoint: DirectoryCheckpoint | undefined
   contents: JournalContents
-  /** True if the journal's files are gone, although they may have had frames that the checkpoint lacks. */
-  lacksJournal: boolean
+  /** True if the journal may have had frames that the checkpoint lacks, and that are gone. */
+  lacksFrames: boolean
 }
 
 const REMEDY =
@@ -22,22 +26,61 @@ const REMEDY =
   'A node of a cluster then gets its replicas from the others again. A broker without others loses the records that only the ' +
   'journal had, and deleted records may reappear, so restore a backup instead if there is a recent one'
 
-/** Reads the checkpoint and the journal. Throws CorruptionError if either is damaged. */
+const KEPT_JOURNAL = `${JOURNAL_FOLDER}.damaged`
+
+/**
+ * Reads the checkpoint and the journal. Throws CorruptionError if the checkpoint is damaged, or if the
+ * journal is and `hasOthers` is false.
+ */
 export async function readDirectoryState(
   disk: Disk,
   root: string,
   directoryId: Buffer,
+  hasOthers = false,
 ): Promise<DirectoryState> {
+  const folder = `${root}/${JOURNAL_FOLDER}`
+  const hasJournal = (await listJournalFiles(disk, folder)).length > 0
+  const checkpoint = await readOwnCheckpoint(disk, root, hasJournal)
+  const contents = await readJournal(disk, folder, directoryId, checkpoint)
+  const { damage } = contents
+  if (damage && !hasOthers) {
+    const remedy = `Acknowledged records may be missing. Put the file back, or restore a backup. To go on with the records that are left: loggerhead repair ${root} --copy`
+    throw new CorruptionError(damage.file, damage.position, `${damage.reason}. ${remedy}`)
+  }
+  // Early versions did not list the files.
+  const isGone = !hasJournal && checkpoint?.isClean === false && !checkpoint.journalFiles
+  return { checkpoint, contents, lacksFrames: damage !== undefined || isGone }
+}
+
+/**
+ * Reports a damaged journal, and renames its folder. The frames after the damage may be the only copy of
+ * their records. The checkpoint must no longer list any of its files.
+ */
+export async function keepDamagedJournal(
+  { disk, clock, logger, root }: { disk: Disk; clock: Clock; logger: Logger; root: string },
+  { file, position, message }: CorruptionError,
+): Promise<void> {
+  const [folder, kept] = [`${root}/${JOURNAL_FOLDER}`, `${root}/${KEPT_JOURNAL}.${Math.floor(clock.wall())}`]
+  logger.error(
+    { event: 'journal-damaged', directory: root, file, position },
+    `${message}. The replicas in ${root} do not vote until the others have filled them again. A partition without other replicas may have lost its newest records. What is left of the journal is kept in ${kept}`,
+  )
+  await disk.makeDirectory(folder)
+  await disk.rename(folder, kept)
+}
+
+async function readOwnCheckpoint(
+  disk: Disk,
+  root: string,
+  hasJournal: boolean,
+): Promise<DirectoryCheckpoint | undefined> {
   try {
     const checkpoint = await readCheckpoint(disk, root)
-    const folder = `${root}/${JOURNAL_FOLDER}`
-    const hasJournal = (await listJournalFiles(disk, folder)).length > 0
     if (!checkpoint && hasJournal) {
       const reason = 'it is missing, and the journal cannot be read without it'
       throw new CorruptionError(`${root}/${CHECKPOINT_FILE}`, 0, reason)
     }
-    const contents = await readJournal(disk, folder, directoryId, checkpoint?.sequence ?? 0)
-    return { checkpoint, contents, lacksJournal: !hasJournal && checkpoint?.isClean === false }
+    return checkpoint
   } catch (error) {
     if (!(error instanceof CorruptionError)) throw error
     throw new CorruptionError(error.file, error.position, `${error.reason}. ${REMEDY}`)

@@ -327,12 +327,12 @@ describe('a full disk', () => {
     refuse()
     for (let i = 0; i < 100 && one.log.endOffset === endOffset; i++) await undefined
     expect(one.log.endOffset).toBe(endOffset - 2)
+    letCheckpoint() // it must list the next journal file
     const last = put(one, 'last') // appended during the rollback
     await one.clock.advance(600)
     truncate()
     for (const one of refused) await expect(one).rejects.toMatchObject(STORAGE_ERROR)
     await last
-    letCheckpoint()
     await one.directory.checkpoint()
     expect(await keysOf(one)).toEqual([...kept, 'last'])
     expect(await keysAfterCut(one)).toEqual([...kept, 'last'])

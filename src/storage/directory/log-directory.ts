@@ -15,7 +15,7 @@
  */
 import type { BufferPool } from '../../base/buffer-pool.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
-import type { Disk } from '../../base/disk.ts'
+import type { CorruptionError, Disk } from '../../base/disk.ts'
 import type { Logger } from '../../base/logger.ts'
 import { RetentionClock } from '../../base/retention-clock.ts'
 import { forEachConcurrently } from '../../base/semaphore.ts'
@@ -48,7 +48,7 @@ import { Catalogue } from './catalogue.ts'
 import type { RollbackState, Run } from './checkpoint.ts'
 import { CheckpointWriter } from './checkpoint-writer.ts'
 import { closeCleanly } from './clean-close.ts'
-import { type DirectoryState, readDirectoryState } from './directory-state.ts'
+import { type DirectoryState, keepDamagedJournal, readDirectoryState } from './directory-state.ts'
 import type { FolderIdentity } from './folder-identity.ts'
 import { takeOffline, takeSharedOffline } from './offline-log.ts'
 import { type KeptStage, PartitionFolders } from './partition-folders.ts'
@@ -74,6 +74,8 @@ export interface LogDirectoryOptions {
   identity?: () => FolderIdentity
   /** True if the directory had its id before this start. Without a checkpoint, it has then lost its votes. */
   wasUsed?: boolean
+  /** True in a cluster. A damaged journal then makes all replicas count as lost, instead of being refused. */
+  hasOthers?: boolean
   journalBytes: number
   openFilesMax?: number
   inflateLimits?: InflateLimits
@@ -145,8 +147,10 @@ export class LogDirectory {
   readonly rollback: RollbackState
   /** Stored in the checkpoint. */
   runs: readonly Run[] | undefined
-  /** True if the checkpoint or the journal was missing at this start. Each replica then counts as lost. */
+  /** True if the checkpoint or frames of the journal were missing. Each replica then counts as lost. */
   readonly #hasForgotten: boolean
+  /** The damage that this start has found in the journal. */
+  readonly journalDamage: CorruptionError | undefined
   /** True if the newest records of the metadata log may still have to arrive from other brokers. */
   followsOthers = false
   /**
@@ -160,7 +164,7 @@ export class LogDirectory {
   private constructor(
     options: LogDirectoryOptions,
     time: RetentionClock,
-    { checkpoint, contents, lacksJournal }: DirectoryState,
+    { checkpoint, contents, lacksFrames }: DirectoryState,
   ) {
     const { disk, clock, logger, pool, cache, producers, root } = options
     this.root = root
@@ -173,14 +177,17 @@ export class LogDirectory {
     this.#isRestored = checkpoint?.isRestored ?? false
     this.metadataIn = checkpoint?.metadataIn
     this.metadataTerm = checkpoint?.metadataTerm ?? -1
-    this.#hasForgotten = lacksJournal || (!checkpoint && options.wasUsed === true)
+    this.#hasForgotten = lacksFrames || (!checkpoint && options.wasUsed === true)
     this.rollback = { ...checkpoint?.rollback, ...(this.#hasForgotten && { isPending: true }) }
+    this.journalDamage = contents.damage
     this.runs = checkpoint?.runs
     this.#entries = contents.entries
     this.#catalogue = new Catalogue(checkpoint, this.#entries)
     this.#files = new JournalFiles(disk, `${root}/${JOURNAL_FOLDER}`, {
       fileBytes: Math.ceil(options.journalBytes / JOURNAL_FILES_MAX),
       filesMax: JOURNAL_FILES_MAX,
+      intact: contents.damage ? {} : contents.intact,
+      storeSizes: () => this.#checkpoints.storeJournalFiles(),
     })
     this.journal = new Journal({
       files: this.#files,
@@ -228,7 +235,8 @@ export class LogDirectory {
         followedTo: this.#catalogue.followedTo,
         metadataIn: this.metadataIn,
         metadataTerm: this.metadataTerm,
-        rollback: this.rollback,
+        rollback: { ...this.rollback },
+        journalFiles: this.#files.sizes,
         runs: this.runs,
       }),
       this.journal,
@@ -237,10 +245,10 @@ export class LogDirectory {
     )
   }
 
-  /** Reads the checkpoint and the journal. Throws CorruptionError if either is damaged. */
+  /** Reads the checkpoint and the journal. Throws CorruptionError as `readDirectoryState` does. */
   static async open(options: LogDirectoryOptions): Promise<LogDirectory> {
-    const { disk, root, directoryId } = options
-    const state = await readDirectoryState(disk, root, directoryId)
+    const { disk, root, directoryId, hasOthers } = options
+    const state = await readDirectoryState(disk, root, directoryId, hasOthers)
     const { time = new RetentionClock(options.clock) } = options
     if (state.checkpoint?.timeMs !== undefined) time.resumeFrom(state.checkpoint.timeMs)
     const directory = new LogDirectory(options, time, state)
@@ -509,6 +517,7 @@ export class LogDirectory {
     this.#entries.clear()
     this.#catalogue.beginStart()
     await this.#checkpoints.request()
+    if (this.journalDamage) await keepDamagedJournal(this.#options, this.journalDamage)
     await this.#files.open()
     await this.#folders.learnCase(JOURNAL_FOLDER)
     this.#folders.forgetNames()
@@ -691,6 +700,7 @@ export class LogDirectory {
     this.#environment.readAhead.sweep()
     this.#environment.pool.trim(now)
     this.#background.add(this.#sweep.writeOut())
+    this.#background.add(this.journal.witness())
     await this.#sweep.syncDue(now, this.journal)
     // The journal requests a checkpoint when half of its files are full. If that checkpoint has failed, it is
     // repeated here.

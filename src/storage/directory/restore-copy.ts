@@ -170,7 +170,14 @@ async function settleAll(
     copied.set(folder, { ...log, patches: new Map() })
   }
   const { highestSequence: sequence } = await readCopiedJournal(disk, root, identity, checkpoint)
-  await writeCheckpoint(disk, root, { ...checkpoint, identity, sequence, isClean: false, replicas })
+  await writeCheckpoint(disk, root, {
+    ...checkpoint,
+    identity,
+    sequence,
+    isClean: false,
+    journalFiles: undefined,
+    replicas,
+  })
   return copied
 }
 

@@ -8,9 +8,14 @@
  *
  * In a new folder, the first file is small, so that the broker starts quickly. The next file is created in
  * the background.
+ *
+ * Invariant: a file gets frames only after the checkpoint lists it with its size. It is listed only when it
+ * is durable with its trailer, and is never shortened or removed while it is listed. So a listed file that is
+ * missing or shorter is damage, and never the result of a crash.
  */
 import { type Disk, type File, parentOf } from '../../base/disk.ts'
-import { alignedTo } from '../frame.ts'
+import { alignedTo, SECTOR_BYTES } from '../frame.ts'
+import { END_MARK, type JournalSizes, TRAILER_BYTES } from './journal-trailer.ts'
 
 /** Name of the journal's folder in a log directory. */
 export const JOURNAL_FOLDER = 'journal'
@@ -28,11 +33,25 @@ interface JournalFile {
   lastSequence: number
 }
 
+export interface JournalFilesOptions {
+  fileBytes: number
+  filesMax: number
+  /** The listed files that the start has found intact. */
+  intact: JournalSizes
+  /** Stores `sizes` in the checkpoint. Must not wait for the journal. */
+  storeSizes: () => Promise<void>
+}
+
 export class JournalFiles {
   readonly #disk: Disk
   readonly #folder: string
   readonly #fileBytes: number
   readonly #filesMax: number
+  readonly #firstBytes: number
+  readonly #storeSizes: () => Promise<void>
+  #sizes: JournalSizes
+  /** The value of `#sizes` that the checkpoint is known to have. */
+  #storedSizes: JournalSizes
   readonly #free: JournalFile[] = []
   readonly #full: JournalFile[] = []
   #current: JournalFile | undefined
@@ -43,15 +62,26 @@ export class JournalFiles {
   readonly #unsynced = new Set<File>()
   #syncing = Promise.resolve()
   #preparing: Promise<void> | undefined
+  #witnessing: Promise<void> | undefined
   #advancing: Promise<void> | undefined
   #wakeWaiter: (() => void) | undefined
   #failure: Error | undefined
 
-  constructor(disk: Disk, folder: string, options: { fileBytes: number; filesMax: number }) {
+  constructor(disk: Disk, folder: string, options: JournalFilesOptions) {
     this.#disk = disk
     this.#folder = folder
-    this.#fileBytes = options.fileBytes
+    this.#fileBytes = alignedTo(SECTOR_BYTES, options.fileBytes)
     this.#filesMax = options.filesMax
+    this.#firstBytes = Math.min(FIRST_FILE_BYTES, this.#fileBytes)
+    this.#storeSizes = options.storeSizes
+    const kept = Object.entries(options.intact).filter(([, sizeBytes]) => sizeBytes >= this.#firstBytes)
+    this.#sizes = Object.fromEntries(kept)
+    this.#storedSizes = this.#sizes
+  }
+
+  /** The files that each checkpoint must list. */
+  get sizes(): JournalSizes {
+    return this.#sizes
   }
 
   /**
@@ -61,11 +91,13 @@ export class JournalFiles {
   async open(): Promise<void> {
     await this.#disk.makeDirectory(this.#folder)
     await this.#disk.syncDirectory(parentOf(this.#folder))
-    const firstBytes = Math.min(FIRST_FILE_BYTES, this.#fileBytes)
+    this.#numberOfFiles = Object.keys(this.#sizes).length
     for (const name of await listJournalFiles(this.#disk, this.#folder)) {
       this.#nextNumber = journalFileNumber(name)! + 1
       const file = await this.#reopen(name)
-      if (file.sizeBytes >= firstBytes && this.#numberOfFiles < this.#filesMax) {
+      if (name in this.#sizes) this.#free.push(file)
+      else if (file.sizeBytes >= this.#firstBytes && this.#numberOfFiles < this.#filesMax) {
+        await extend(file.plain, file.sizeBytes - TRAILER_BYTES, file.sizeBytes)
         this.#free.push(file)
         this.#numberOfFiles++
       } else {
@@ -76,15 +108,25 @@ export class JournalFiles {
     }
     // If files already exist, the folder is synced to make their names durable. The process that created the
     // files may have been killed before it synced the folder.
-    if (this.#free.length === 0) this.#free.push(await this.#allocate(firstBytes))
+    if (this.#free.length === 0) this.#free.push(await this.#allocate(this.#firstBytes))
     else await this.#disk.syncDirectory(this.#folder)
+    await this.#list(this.#free)
     this.#use(this.#free.shift()!)
+  }
+
+  /** Resolves when the checkpoint lists these files with their present sizes. */
+  async #list(files: readonly JournalFile[]): Promise<void> {
+    if (files.every(({ name, sizeBytes }) => this.#storedSizes[name] === sizeBytes)) return
+    const sizes = { ...this.#sizes, ...Object.fromEntries(files.map(file => [file.name, file.sizeBytes])) }
+    this.#sizes = sizes
+    await this.#storeSizes()
+    this.#storedSizes = sizes
   }
 
   async #reopen(name: string): Promise<JournalFile> {
     const path = `${this.#folder}/${name}`
     const plain = await this.#disk.open(path, { mode: 'write' })
-    const sizeBytes = await plain.size()
+    const sizeBytes = this.#sizes[name] ?? Math.floor((await plain.size()) / SECTOR_BYTES) * SECTOR_BYTES
     const dsync = await this.#disk.open(path, { mode: 'write', dsync: true })
     return { name, sizeBytes, plain, dsync, lastSequence: 0 }
   }
@@ -115,7 +157,17 @@ export class JournalFiles {
    * operating system would first read the page from the disk, unless it is in the page cache.
    */
   get pageEnd(): number {
-    return Math.min(alignedTo(PAGE_BYTES, this.#position), this.#current!.sizeBytes)
+    return Math.min(alignedTo(PAGE_BYTES, this.#position), roomOf(this.#current!))
+  }
+
+  /** Where the witness of the current file belongs. Undefined while the journal waits for a file. */
+  get witnessPosition(): number | undefined {
+    return this.#current && roomOf(this.#current)
+  }
+
+  writeWitness(witness: Uint8Array): Promise<void> {
+    this.#witnessing = this.dsync.write(this.witnessPosition!, [witness])
+    return this.#witnessing
   }
 
   /** Whether the journal and the logs may write synchronously. */
@@ -169,7 +221,7 @@ export class JournalFiles {
   }
 
   hasRoom(frameBytes: number): boolean {
-    return this.#current !== undefined && this.#position + frameBytes <= this.#current.sizeBytes
+    return this.#current !== undefined && this.#position + frameBytes <= roomOf(this.#current)
   }
 
   /** Reserves space for the next frame in the current file, and returns the position of this space. */
@@ -209,15 +261,16 @@ export class JournalFiles {
     for (;;) {
       await this.#preparing
       if (this.#failure) throw this.#failure
-      const fitting = this.#free.findIndex(file => file.sizeBytes >= frameBytes)
+      const fitting = this.#free.findIndex(file => roomOf(file) >= frameBytes)
       if (fitting >= 0) {
+        await this.#list([this.#free[fitting]!])
         this.#use(this.#free.splice(fitting, 1)[0]!)
         return
       }
       if (this.#numberOfFiles < this.#filesMax) {
-        this.#free.push(await this.#allocate(Math.max(this.#fileBytes, frameBytes)))
+        this.#free.push(await this.#allocate(Math.max(this.#fileBytes, frameBytes + TRAILER_BYTES)))
       } else if (this.#free.length > 0) {
-        await this.#grow(this.#free[0]!, frameBytes)
+        await this.#grow(this.#free[0]!, frameBytes + TRAILER_BYTES)
       } else {
         await new Promise<void>(resolve => {
           this.#wakeWaiter = resolve
@@ -227,10 +280,10 @@ export class JournalFiles {
   }
 
   /** Enlarges a free file, because the next frame is larger than every free file. */
-  async #grow(file: JournalFile, frameBytes: number): Promise<void> {
-    await fillWithZeros(file.plain, file.sizeBytes, frameBytes)
-    await file.plain.sync()
-    file.sizeBytes = frameBytes
+  async #grow(file: JournalFile, sizeBytes: number): Promise<void> {
+    await this.#witnessing?.catch(() => {}) // frames will take the place of the old trailer
+    await extend(file.plain, file.sizeBytes, sizeBytes)
+    file.sizeBytes = sizeBytes
   }
 
   /**
@@ -270,10 +323,11 @@ export class JournalFiles {
   #prepareNext(): void {
     if (this.#preparing || this.#free.length > 0 || this.#numberOfFiles >= this.#filesMax) return
     this.#preparing = this.#allocate(this.#fileBytes)
-      .then(
-        file => void this.#free.push(file),
-        () => {}, // ignored: `advance` tries again to create a file, and rejects if that fails too
-      )
+      .then(file => {
+        this.#free.push(file)
+        return this.#list([file])
+      })
+      .catch(() => {}) // `advance` tries again, and rejects if that fails too
       .finally(() => {
         this.#preparing = undefined
       })
@@ -286,8 +340,7 @@ export class JournalFiles {
     let plain: File | undefined
     try {
       plain = await this.#disk.open(path, { mode: 'replace' })
-      await fillWithZeros(plain, 0, sizeBytes)
-      await plain.sync()
+      await extend(plain, 0, sizeBytes)
       await this.#disk.syncDirectory(this.#folder)
       const dsync = await this.#disk.open(path, { mode: 'write', dsync: true })
       return { name, sizeBytes, plain, dsync, lastSequence: 0 }
@@ -301,11 +354,20 @@ export class JournalFiles {
   }
 }
 
-async function fillWithZeros(file: File, from: number, to: number): Promise<void> {
+/** Returns how many bytes of a file are for frames. */
+function roomOf({ sizeBytes }: JournalFile): number {
+  return sizeBytes - TRAILER_BYTES
+}
+
+/** Fills a file with zeros from a position on, ends it with the end mark, and syncs it. */
+async function extend(file: File, from: number, sizeBytes: number): Promise<void> {
+  const to = sizeBytes - END_MARK.length
   const zeros = Buffer.alloc(Math.min(to - from, 1 << 20))
   for (let at = from; at < to; at += zeros.length) {
     await file.write(at, [zeros.subarray(0, Math.min(zeros.length, to - at))])
   }
+  await file.write(to, [END_MARK])
+  await file.sync()
 }
 
 function journalFileName(number: number): string {

@@ -3,12 +3,13 @@
  *
  * Journal files are reused, so they contain old frames between new ones, and frames are not in order. The
  * frames are therefore sorted by their sequence number. The journal ends at the first missing sequence
- * number. `../frame.ts` describes how to distinguish a torn write from corruption.
+ * number. `../frame.ts` and `journal-trailer.ts` describe how to distinguish a torn write from damage.
  */
-import { type Disk, readWhole } from '../../base/disk.ts'
-import { type FrameHeader, framesIn, requireKnownVersion, requireTorn, SECTOR_BYTES } from '../frame.ts'
+import { CorruptionError, type Disk, readWhole } from '../../base/disk.ts'
+import { type FrameHeader, findLostFrame, framesIn, requireKnownVersion, SECTOR_BYTES } from '../frame.ts'
 import { entriesOf, identityKey, type JournalEntry, paddedFrameBytes } from './journal-entry.ts'
 import { listJournalFiles } from './journal-files.ts'
+import { findLostEnd, type JournalSizes } from './journal-trailer.ts'
 
 export interface JournalContents {
   /** Entries of each replica, oldest first. The keys of the map come from `identityKey`. */
@@ -16,14 +17,27 @@ export interface JournalContents {
   /** Sequence number of the last frame whose entries were read. */
   lastSequence: number
   /**
-   * Highest sequence number of any intact frame, including frames after a torn write. New frames get higher
-   * sequence numbers.
+   * Highest sequence number of any intact frame, including frames after a torn write, and of any frame that a
+   * witness knows. New frames get higher sequence numbers.
    */
   highestSequence: number
   /** Number of frames whose entries were read. */
   frames: number
   /** Total size of the entries in bytes, including their headers. */
   bytes: number
+  /** Set if durable frames may be missing. The entries are then those before the first missing frame. */
+  damage: CorruptionError | undefined
+  /** The listed files that still have their end. */
+  intact: JournalSizes
+}
+
+/** What a checkpoint says about the journal. */
+export interface JournalStart {
+  /** Frames up to this sequence number are no longer needed. */
+  sequence: number
+  /** True if no frame was written after the checkpoint. */
+  isClean?: boolean
+  journalFiles?: JournalSizes | undefined
 }
 
 interface JournalFrame {
@@ -35,29 +49,46 @@ interface JournalFrame {
 }
 
 /**
- * Reads all frames after the sequence number `afterSequence`. Throws `CorruptionError` if a durable frame is
- * unreadable.
+ * Reads all frames after a checkpoint. The caller must look at `damage`.
  *
  * If `isCopy` is true, the files were copied while the journal was being written. Frames may then be missing
- * anywhere in the copy. This is not an error, and all other frames are read.
+ * anywhere in the copy. All other frames are read. With `isMoving`, witnesses are ignored: a broker may have
+ * written them after the frames were copied.
  */
 export async function readJournal(
   disk: Disk,
   folder: string,
   directoryTag: Buffer,
-  afterSequence: number,
-  { isCopy = false } = {},
+  { sequence: afterSequence, isClean, journalFiles = {} }: JournalStart = { sequence: 0 },
+  { isCopy = false, isMoving = false } = {},
 ): Promise<JournalContents> {
   const frames: JournalFrame[] = []
-  for (const name of await listJournalFiles(disk, folder)) {
+  const names = await listJournalFiles(disk, folder)
+  const missing = Object.keys(journalFiles).filter(name => !names.includes(name))
+  const damages = missing.map(name => new CorruptionError(`${folder}/${name}`, 0, 'it is missing'))
+  const intact: Record<string, number> = {}
+  for (const name of names) {
     const file = `${folder}/${name}`
     const buffer = await readWhole(disk, file)
     requireKnownVersion(buffer, file)
     for (const { header, at } of framesIn(buffer, { alignment: SECTOR_BYTES, owner: directoryTag }))
-      if (header.sequence > afterSequence) frames.push({ header, file, buffer, position: at })
+      if ((isMoving ? header.sequence : newestOf(header)) > afterSequence)
+        frames.push({ header, file, buffer, position: at })
+    const sizeBytes = journalFiles[name]
+    if (sizeBytes === undefined) continue
+    const damage = findLostEnd(file, buffer, sizeBytes)
+    if (damage) damages.push(damage)
+    else intact[name] = sizeBytes
   }
-  frames.sort((a, b) => a.header.sequence - b.header.sequence)
-  return collect(frames, afterSequence, folder, isCopy)
+  // A witness comes directly after the newest frame that it knows.
+  frames.sort(({ header: a }, { header: b }) => newestOf(a) - newestOf(b) || b.sequence - a.sequence)
+  const contents = collect(frames, afterSequence, folder, isCopy)
+  return { ...contents, intact, damage: (isClean ? undefined : damages[0]) ?? contents.damage }
+}
+
+/** Returns the sequence number of a frame. For a witness, it is that of the newest frame that it knows. */
+function newestOf({ sequence, durable }: FrameHeader): number {
+  return Math.max(sequence, durable)
 }
 
 /**
@@ -69,23 +100,22 @@ function collect(
   afterSequence: number,
   folder: string,
   isCopy: boolean,
-): JournalContents {
-  const contents: JournalContents = {
+): Omit<JournalContents, 'intact'> {
+  const contents: Omit<JournalContents, 'intact'> = {
     entries: new Map(),
     lastSequence: afterSequence,
-    highestSequence: frames.at(-1)?.header.sequence ?? afterSequence,
+    highestSequence: frames.length > 0 ? newestOf(frames.at(-1)!.header) : afterSequence,
     frames: 0,
     bytes: 0,
+    damage: undefined,
   }
   /** End of the last frame that was collected. If the next frame is missing, it was probably written here. */
   let end = { file: folder, position: 0 }
-  let hasGap = false
   for (const { header, file, buffer, position } of frames) {
     const nextSequence = contents.lastSequence + 1
-    hasGap ||= header.sequence !== nextSequence && !isCopy
-    if (hasGap) {
-      requireTorn({ sequence: nextSequence, ...end }, header, file, position)
-      continue
+    if (header.sequence !== nextSequence) {
+      contents.damage ??= findLostFrame({ sequence: nextSequence, ...end }, header, file, position)
+      if (!isCopy || header.sequence === 0) continue
     }
     for (const entry of entriesOf(buffer, position, header)) {
       const key = identityKey(entry)

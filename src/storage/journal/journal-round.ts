@@ -13,6 +13,8 @@ export interface Note {
   bytes: Buffer
   /** True if the note waits for free space when the disk is full. False if the note is then rejected. */
   waitsForRoom: boolean
+  /** True if `done` does not wait for a sync. */
+  isUnsynced?: boolean
   /** Callbacks for a caller that waits until the note is durable. Undefined if no caller waits. */
   done?: { resolve: () => void; reject: (error: Error) => void }
 }

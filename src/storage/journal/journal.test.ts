@@ -120,7 +120,7 @@ test('on a full disk a note that must not wait is refused, and the journal goes 
 test('an empty or missing folder is an empty journal', async () => {
   const { disk } = await openOneLog()
   for (const folder of ['/nowhere', ROOT]) {
-    expect(await readJournal(disk, folder, TAG, 5)).toMatchObject({
+    expect(await readJournal(disk, folder, TAG, { sequence: 5 })).toMatchObject({
       frames: 0,
       lastSequence: 5,
       highestSequence: 5,

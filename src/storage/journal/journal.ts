@@ -39,6 +39,7 @@ import {
 import type { JournalFiles } from './journal-files.ts'
 import { failEntries, type Note, type Round, waitingNotes } from './journal-round.ts'
 import type { JournalSource } from './journal-source.ts'
+import { witnessOf } from './journal-trailer.ts'
 
 /**
  * If the waiting appends exceed this size in bytes, the journal writes only a part of them at first. The
@@ -104,6 +105,11 @@ export class Journal {
   #nextSequence: number
   #writtenSequence: number
   #durableSequence: number
+  /** The value of `durableSequence` in the newest witness. */
+  #witnessedSequence: number
+  #witnessing: Promise<void> | undefined
+  /** Sequence number of the last frame with a note of `writeUnsynced`. */
+  #notedSequence = 0
   /** When the write under way has begun, on the monotonic clock; Infinity if there is none. */
   #writingSince = Infinity
   #idleWaiters: (() => void)[] = []
@@ -127,6 +133,7 @@ export class Journal {
     this.#nextSequence = options.nextSequence
     this.#writtenSequence = options.nextSequence - 1
     this.#durableSequence = options.nextSequence - 1
+    this.#witnessedSequence = options.nextSequence - 1
   }
 
   /** Sequence number of the last frame that was written. */
@@ -205,6 +212,41 @@ export class Journal {
   /** Writes a note about a replica together with the next appends. The note alone does not cause a write. */
   attach(identity: LogIdentity, fields: EntryFields, bytes: Buffer = NO_BYTES): void {
     this.#notes.push({ identity, fields, bytes, waitsForRoom: true })
+  }
+
+  /**
+   * Writes a note without a sync. Resolves when it survives the end of the process; `witness` makes it
+   * durable. Never rejects: if the disk is full, the note is attached to the next appends instead.
+   */
+  async writeUnsynced(identity: LogIdentity, fields: EntryFields): Promise<void> {
+    if (this.#failure || this.#isClosed) return
+    const done = Promise.withResolvers<void>()
+    this.#notes.push({ identity, fields, bytes: NO_BYTES, waitsForRoom: false, isUnsynced: true, done })
+    this.#schedule()
+    await done.promise.catch(() => this.attach(identity, fields))
+    this.#notedSequence = this.#writtenSequence
+  }
+
+  /**
+   * Records in the trailer of the current file which frames are durable. Damage to them then no longer looks
+   * like a torn write. Called regularly; an idle journal writes nothing.
+   */
+  witness(): Promise<void> {
+    this.#witnessing ??= this.#writeWitness()
+      .catch(error => (hasCode(error, 'ENOSPC') ? undefined : this.fail(error)))
+      .finally(() => {
+        this.#witnessing = undefined
+      })
+    return this.#witnessing
+  }
+
+  async #writeWitness(): Promise<void> {
+    if (this.#failure) return
+    if (this.#notedSequence > this.#durableSequence) await this.sync()
+    const [durable, position] = [this.#durableSequence, this.#files.witnessPosition]
+    if (durable === this.#witnessedSequence || position === undefined) return
+    await this.#files.writeWitness(witnessOf(durable, this.#options.directoryTag, position))
+    this.#witnessedSequence = durable
   }
 
   /** Makes all frames durable that were written before this call. */
@@ -355,7 +397,7 @@ export class Journal {
     this.#notes = []
     for (const note of round.notes) {
       round.payloadBytes += ENTRY_HEADER_BYTES + note.bytes.length
-      if (note.done) round.sync = true
+      if (note.done && !note.isUnsynced) round.sync = true
     }
     const sources = this.#sources
     this.#sources = []
@@ -385,7 +427,7 @@ export class Journal {
     this.counters.rounds++
     this.counters.bytes += frameBytes
     const finish = () => this.#finishRound(round, ref, frame, places, sequence)
-    // Nobody waits for a frame that contains only marks, so it is not worth the risk of a disk that hangs.
+    // A frame that contains only marks follows a sync, so it is not worth the risk of a disk that hangs.
     if (!round.sync && round.flights.length > 0 && frameBytes <= WRITE_NOW_BYTES && this.#files.mayWriteNow) {
       try {
         this.#files.writeUnsyncedNow(position, frame)

@@ -221,16 +221,22 @@ export class LogWriter implements JournalSource {
 
   /**
    * Syncs the segments' files. If the journal does not prove yet that everything before `place` is durable,
-   * adds a mark that proves it. Recovery needs this proof after a crash.
+   * adds a mark that proves it. Recovery needs this proof after a crash. With `waitsForMark`, resolves only
+   * when the mark is written.
    */
-  async syncSegments(place: { segment: number; position: number; endOffset: number }): Promise<void> {
+  async syncSegments(
+    place: { segment: number; position: number; endOffset: number },
+    { waitsForMark = false } = {},
+  ): Promise<void> {
     const { journal } = this.#environment
     const { segment, position, endOffset } = place
     const syncing = this.#unsynced.sync(endOffset)
     syncing.catch(error => this.#environment.fail(error))
-    if (!(await syncing)) return
+    if (!(await syncing) && !waitsForMark) return
     const { identity, term } = this.#log
-    journal.attach(identity, { kind: EntryKind.MARK, segment, position, offset: endOffset, epoch: term })
+    const mark = { kind: EntryKind.MARK, segment, position, offset: endOffset, epoch: term }
+    if (waitsForMark) await journal.writeUnsynced(identity, mark)
+    else journal.attach(identity, mark)
   }
 
   #enlist(): void {
@@ -325,8 +331,10 @@ export class LogWriter implements JournalSource {
     const written = this.#written
     while (written.length > 0) {
       const count = written.length
+      // Without the mark, a segment that loses these batches would look as if it had never had them.
       // A failed sync takes the directory offline, which the flights report below.
-      if (written.some(flight => flight.sync)) await this.syncSegments(endOf(written.at(-1)!)).catch(() => {})
+      if (written.some(flight => flight.sync))
+        await this.syncSegments(endOf(written.at(-1)!), { waitsForMark: true }).catch(() => {})
       const { failure } = this.#environment.journal
       for (const flight of written.splice(0, count)) {
         if (failure) abort(flight, new KafkaError('KAFKA_STORAGE_ERROR', failure.message))

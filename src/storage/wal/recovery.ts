@@ -13,7 +13,7 @@
  *   to the disk.
  */
 import { CorruptionError, type Disk, readWhole } from '../../base/disk.ts'
-import { alignedTo, framesIn, requireKnownVersion, requireTorn, SECTOR_BYTES } from '../frame.ts'
+import { alignedTo, findLostFrame, framesIn, requireKnownVersion, SECTOR_BYTES } from '../frame.ts'
 import { FrameWalk } from './frame-walk.ts'
 import { listSegments, removeSegment, Segment, segmentName } from './segment.ts'
 import { entriesOf, FRAME_ALIGNMENT, ownerOf } from './wal-entry.ts'
@@ -230,8 +230,14 @@ class Recovery {
       file: this.#path(this.#base),
       position: this.#position,
     }
-    for (const { header, at } of framesIn(bytes, { alignment: FRAME_ALIGNMENT, owner: ownerOf(base), start }))
-      requireTorn(missing, header, this.#path(base), start + at)
+    for (const { header, at } of framesIn(bytes, {
+      alignment: FRAME_ALIGNMENT,
+      owner: ownerOf(base),
+      start,
+    })) {
+      const damage = findLostFrame(missing, header, this.#path(base), start + at)
+      if (damage) throw damage
+    }
   }
 
   #path(base: number): string {
