@@ -147,6 +147,7 @@ const testsByFolder = {
   'src/storage/lsm/': ['src/storage/lsm'],
   'src/storage/btree/': ['src/storage/btree'],
   'src/storage/remote/remote-cleaner.ts': ['src/storage/remote/remote-cleaner.test.ts'],
+  'src/storage/journal/journal-recovery.ts': ['test/simulation/truncated-files.test.ts'],
   'src/storage/log/producers/': ['src/storage/log/producers'],
   'src/storage/log/recovery/recovery.ts': ['src/cluster/repair/lost-replicas.test.ts'],
   'src/storage/log/retention.ts': TIERS,

@@ -3,6 +3,11 @@ import type { Mutant } from './mutant.ts'
 
 export const repairMutants: readonly Mutant[] = [
   {
+    breaks: 'a truncated journal file counts as a torn write',
+    file: 'src/storage/journal/journal-recovery.ts',
+    text: '(isClean ? undefined : damages[0]) ?? ',
+  },
+  {
     breaks: 'a replica that was cut keeps its vote',
     file: 'src/cluster/repair/lost-replicas.ts',
     text: ' && !directory.lossOf(log.identity)) return true',

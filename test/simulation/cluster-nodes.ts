@@ -169,6 +169,12 @@ export class ClusterNodes {
     }
   }
 
+  /** Kills the processes of some nodes. No supervisor starts them again, even if they were down already. */
+  keepDown(nodes: readonly ClusterNode[]): void {
+    this.stop(nodes, true, 0)
+    for (const node of nodes) node.change++
+  }
+
   /** Causes a fault, which ends by itself. */
   cause(kind: Breakdown, fault: Fault): void {
     this.#simulation.note(`FAULT ${describeFault(fault)}`)
@@ -194,6 +200,7 @@ export class ClusterNodes {
     'removed partition': (_, fault) => this.#makeMistake(fault),
     'removed journal': (_, fault) => this.#makeMistake(fault),
     'old snapshot': (_, fault) => this.#makeMistake(fault),
+    'truncated file': (_, fault) => this.#makeMistake(fault),
     'flipped bit': node => void this.flippedBits.flip(node, 'kept'),
     'flipped bit in any log': node => void this.flippedBits.flip(node),
     rollout: (_, fault) => {
@@ -340,7 +347,7 @@ export class ClusterNodes {
     const log = (fields: LogFields, text: string) => {
       if (!isPresent()) return
       this.#simulation.note(`node ${node.id}: ${text}`)
-      const isFalseAlarm = fields.event === 'log-dir-rolled-back' && !this.mistake
+      const isFalseAlarm = /^(log-dir-rolled-back|journal-damaged)$/.test(`${fields.event}`) && !this.mistake
       if (isFalseAlarm || fields.event === 'replica-diverged') this.#fail(`node ${node.id}: ${text}`)
       // An assertion that fails while a broker handles a message of another one closes the connection.
       if (/assert/i.test(`${fields.error ?? ''}${fields.stack ?? ''}`)) this.#fail(`node ${node.id}: ${text}`)

@@ -128,7 +128,9 @@ function planBreakdowns(random: Random, mayLoseDisk: boolean): Fault[] {
   const forDisk = random.fork('lost disk')
   const lost = (['lost disk', 'lost directory', undefined, undefined] as const)[forDisk.below(4)]
   const forMistake = random.fork('mistake')
-  const mistake = forMistake.below(2) === 0 ? MISTAKES[forMistake.below(MISTAKES.length)] : undefined
+  // A truncated file has many forms, so it is drawn twice as often as the other mistakes.
+  const mistakes = [...MISTAKES, 'truncated file'] as const
+  const mistake = forMistake.below(2) === 0 ? mistakes[forMistake.below(mistakes.length)] : undefined
   if (mayLoseDisk && mistake) faults.push(planFault(forMistake, () => mistake))
   else if (mayLoseDisk && lost) faults.push(planFault(forDisk, () => lost))
   const forRollout = random.fork('rollout')

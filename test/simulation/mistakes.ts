@@ -11,11 +11,17 @@ import { DataFolderError, listPartitionFolders } from '../../src/storage/directo
 import type { ClusterNode, ClusterNodes } from './cluster-nodes.ts'
 import type { Fault } from './fault-plan.ts'
 import { cutLog, restoreSnapshot, takeSnapshot } from './operator.ts'
+import { truncateFile } from './truncated-files.ts'
 
-export const MISTAKES = ['repair', 'removed partition', 'removed journal', 'old snapshot'] as const
+export const MISTAKES = [
+  'repair',
+  'removed partition',
+  'removed journal',
+  'old snapshot',
+  'truncated file',
+] as const
 
 const PROBE_MS = 20
-const NEVER_MS = 1e9
 
 /** `roots` are the log directories of each node. Resolves when the node is starting again. */
 export async function makeMistake(
@@ -27,10 +33,10 @@ export async function makeMistake(
   const node = nodes.machines[fault.node - 1]!
   const pick = <T>(all: readonly T[]) => all[random.below(all.length)]!
   while (!node.broker) await pause(nodes.clock, PROBE_MS)
+  if (fault.kind === 'truncated file') return truncateFile(nodes, fault, roots, random)
   const snapshot = fault.kind === 'old snapshot' ? takeSnapshot(node.host) : undefined
   if (snapshot) await restartAndBeSeen(nodes, node, roots[0]!)
-  nodes.stop([node], true, NEVER_MS)
-  node.change++ // if the node was down already, nobody else starts it
+  nodes.keepDown([node])
   node.mayBeOutdated = true
   const root = pick(roots)
   const { disk } = node.host.boot()
