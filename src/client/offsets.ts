@@ -1,6 +1,7 @@
 /** Looks up the start and end offsets of partitions, and the offsets for timestamps. */
 import { KafkaError } from '../protocol/errors.ts'
 import { ListOffsets } from '../protocol/messages/list-offsets.ts'
+import { type Gap, shiftOffset } from '../protocol/offset-gaps.ts'
 import { errorOf } from './error-response.ts'
 import type { KafkaClient } from './kafka-client.ts'
 import { askLeaders, type Outcome } from './leader-requests.ts'
@@ -12,6 +13,12 @@ export const Place = { START: -2, END: -1 } as const
 export interface OffsetQuestion extends TopicPartition {
   /** The timestamp in milliseconds since 1970, or `Place.START` or `Place.END`. */
   readonly timestamp: number
+}
+
+interface Listed {
+  readonly offset: number
+  readonly gaps: readonly Gap[]
+  readonly isHeld: boolean
 }
 
 export type Isolation = 'read-uncommitted' | 'read-committed'
@@ -29,7 +36,27 @@ export async function findOffsets(
   questions: readonly OffsetQuestion[],
   isolation: Isolation = 'read-uncommitted',
 ): Promise<Outcome<number>[]> {
-  return askLeaders<OffsetQuestion, number>(client, questions, async (connection, part) => {
+  const outcomes = await listOffsets(client, questions, isolation, false)
+  return outcomes.map(outcome => (outcome instanceof KafkaError ? outcome : outcome.offset))
+}
+
+/** Returns the end of each partition, with its gaps. Only Loggerhead reports any. */
+export function findEnds(
+  client: KafkaClient,
+  partitions: readonly TopicPartition[],
+  isolation: Isolation = 'read-uncommitted',
+): Promise<Outcome<Listed>[]> {
+  const questions = partitions.map(({ topic, partition }) => ({ topic, partition, timestamp: Place.END }))
+  return listOffsets(client, questions, isolation, true)
+}
+
+function listOffsets(
+  client: KafkaClient,
+  questions: readonly OffsetQuestion[],
+  isolation: Isolation,
+  includeGaps: boolean,
+) {
+  return askLeaders<OffsetQuestion, Listed>(client, questions, async (connection, part) => {
     const answer = await connection.request(ListOffsets, {
       replicaId: -1,
       isolationLevel: isolationLevel(isolation),
@@ -38,13 +65,14 @@ export async function findOffsets(
         partitions: partitions.map(({ partition, timestamp }) => ({ partitionIndex: partition, timestamp })),
       })),
       timeoutMs: client.timeoutMs,
+      includeGaps,
     })
-    const outcomes = new Map<string, Outcome<number>>()
+    const outcomes = new Map<string, Outcome<Listed>>()
     for (const { name, partitions } of answer.topics)
-      for (const { partitionIndex, errorCode, offset } of partitions)
+      for (const { partitionIndex, errorCode, ...listed } of partitions)
         outcomes.set(
           keyOf({ topic: name, partition: partitionIndex }),
-          errorOf(errorCode, `offsets of ${name}-${partitionIndex}`) ?? offset,
+          errorOf(errorCode, `offsets of ${name}-${partitionIndex}`) ?? listed,
         )
     return outcomes
   })
@@ -81,6 +109,10 @@ export type OffsetPlace =
 export interface Bounds extends TopicPartition {
   readonly start: number
   readonly end: number
+  /** Set if the offsets have jumped. */
+  readonly gaps?: readonly Gap[] | undefined
+  /** Set if records may still appear between `end` and the newest ones, through `remote adopt`. */
+  readonly isHeld?: boolean
 }
 
 /**
@@ -100,8 +132,12 @@ export async function readBounds(
     onUnreadable({ topic, partition }, start)
     return []
   })
-  const ends = await requireOffsets(client, starts, Place.END, isolation)
-  return starts.map((one, at) => ({ ...one, end: ends[at]! }))
+  const ends = await findEnds(client, starts, isolation)
+  return ends.map((outcome, at) => {
+    if (outcome instanceof KafkaError) throw outcome
+    const { offset: end, gaps, isHeld } = outcome
+    return { ...starts[at]!, end, ...(gaps.length > 0 && { gaps }), ...(isHeld && { isHeld }) }
+  })
 }
 
 function refuse(_partition: TopicPartition, error: KafkaError): never {
@@ -119,9 +155,9 @@ export async function offsetsAt(
 ): Promise<number[]> {
   switch (place.at) {
     case 'start':
-      return bounds.map(({ start, end }) => Math.min(start + place.shift, end))
+      return bounds.map(({ start, end, gaps }) => Math.min(shiftOffset(start, place.shift, gaps), end))
     case 'end':
-      return bounds.map(({ start, end }) => Math.max(end + place.shift, start))
+      return bounds.map(({ start, end, gaps }) => Math.max(shiftOffset(end, place.shift, gaps), start))
     case 'offset':
       return bounds.map(() => place.offset)
     case 'time': {

@@ -33,6 +33,7 @@ import { type LevelRange, OWN_LEVELS } from './metadata/feature-level.ts'
 import { ConfigResource, drainedOf, type Metadata, type TopicImage } from './metadata/metadata.ts'
 import type { MetadataLog } from './metadata/metadata-log.ts'
 import { type BrokerImage, hasRole, type MetadataChange, NodeRole } from './metadata/metadata-records.ts'
+import { GapRecorder } from './partitions/gap-recorder.ts'
 import { MoveRecorder } from './partitions/move-recorder.ts'
 import { identityOf, Partitions } from './partitions/partitions.ts'
 import { ProducerIds } from './partitions/producer-ids.ts'
@@ -56,6 +57,7 @@ export class Cluster {
   /** The requests that change the metadata. */
   readonly admin: ClusterAdmin
   readonly tierRecords: TierRecords
+  readonly gapRecorder: GapRecorder
   readonly moves: ReplicaMoves
   readonly assignments: Assignments
   /** Undefined if this node is alone. */
@@ -115,6 +117,8 @@ export class Cluster {
     this.partitions = partitions
     this.tierRecords = new TierRecords({ metadata, peers: this.peers, clock, log: () => this.#log })
     partitions.tierRecords = this.tierRecords
+    this.gapRecorder = new GapRecorder(metadata, this.tierRecords, clock)
+    partitions.gapRecorder = this.gapRecorder
     this.peers.handle(PeerMethod.DESCRIBE_COPY, ({ body }) => describeOwnCopy(partitions, directories, body))
     this.lostReplicas =
       quorum &&
@@ -169,6 +173,7 @@ export class Cluster {
       },
       onDirectoryFailed: () => cluster.announceDirectories(),
     })
+    cluster.gapRecorder.start()
     return cluster
   }
 
@@ -315,6 +320,7 @@ export class Cluster {
   async close(): Promise<void> {
     this.#preferredLeaders?.close()
     this.assignments.close()
+    this.gapRecorder.close()
     this.lostReplicas?.close()
     this.metadataRepair?.close()
     await this.#quorum?.close()

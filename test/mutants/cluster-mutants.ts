@@ -51,7 +51,7 @@ export const clusterMutants: readonly Mutant[] = [
   {
     breaks: 'consumers read records that are not committed',
     file: 'src/cluster/partitions/partition.ts',
-    text: 'this.lastStableOffset : this.log.committedEnd',
+    text: 'this.lastStableOffset : this.highWatermark',
     instead: 'this.lastStableOffset : this.log.endOffset',
   },
   {

@@ -136,7 +136,7 @@ export class BackupWitness {
     for (let partition = 0; partition < CHAIN_PARTITIONS; partition++)
       for (const value of await this.#insist(() => this.#read(CHAIN, partition))) found.add(Number(value))
     const [committed] = await this.#insist(() => fetchCommitted(this.#client, CHAIN))
-    for (let link = ROUND - 1; link <= (committed?.offset ?? -1); link += ROUND) found.add(link)
+    for (let link = ROUND - 1; link <= Number(committed?.metadata ?? -1); link += ROUND) found.add(link)
     let hole = 0
     while (found.has(hole)) hole++
     if (hole < found.size) return [`write ${hole} is missing, but write ${Math.max(...found)} is there`]
@@ -171,7 +171,9 @@ export class BackupWitness {
     const writeLink = async (link: number) => {
       const partition = link % ROUND
       if (partition === CHAIN_PARTITIONS)
-        return commitOffsets(this.#client, CHAIN, [{ topic: CHAIN, partition: 0, offset: link }])
+        return commitOffsets(this.#client, CHAIN, [
+          { topic: CHAIN, partition: 0, offset: 0, metadata: String(link) },
+        ])
       await this.#send(producer, CHAIN, partition, String(link)).catch(error => {
         producer = new Producer(this.#client)
         throw error

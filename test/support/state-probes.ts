@@ -137,6 +137,7 @@ export const PROBES: Record<(typeof STATE_KINDS)[number]['name'], Probe> = {
     }),
   },
   'end offsets': {
+    sources: ['record GAPS'],
     create: ({ broker }) => broker.produce('orders', { key: 'o-2', value: 'milk' }),
     find: ({ broker }) => broker.topic('orders')!.partitions[0]!.endOffset > 0,
   },

@@ -31,6 +31,10 @@ export class TestTopics implements TopicDirectory {
     return Object.keys(this.#ids).find(name => this.#ids[name] === topicId)
   }
 
+  gapsOf() {
+    return []
+  }
+
   findLayout(name: string): TopicLayout | undefined {
     const topic = this.findTopic(name)
     if (!topic) return undefined

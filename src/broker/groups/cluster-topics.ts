@@ -36,6 +36,10 @@ export class ClusterTopics implements TopicDirectory {
     return this.#metadata.findTopicById(topicId)?.name
   }
 
+  gapsOf(name: string, partition: number) {
+    return this.#metadata.gaps.of(this.#metadata.findTopic(name)?.topicId ?? '', partition)
+  }
+
   findLayout(name: string): TopicLayout | undefined {
     const topic = this.#metadata.findTopic(name)
     if (!topic) return undefined

@@ -65,7 +65,7 @@ function refuseEach(topics: readonly ListOffsetsTopic[], errorCode: number) {
 async function answer(
   topic: string,
   query: ListOffsetsPartition,
-  { isolationLevel: isolation, timeoutMs }: RequestOf<typeof ListOffsets>,
+  { isolationLevel: isolation, timeoutMs, includeGaps }: RequestOf<typeof ListOffsets>,
   repeated: ReadonlySet<string>,
   { broker, version }: RequestContext,
 ) {
@@ -78,14 +78,19 @@ async function answer(
     const partition = broker.cluster.partitions.require(topic, partitionIndex)
     partition.requireLeader(query.currentLeaderEpoch, 'OFFSET_NOT_AVAILABLE')
     await partition.replica.confirm()
+    const own = includeGaps && {
+      gaps: broker.cluster.metadata.gaps.of(partition.topicId, partitionIndex),
+      isHeld: partition.tier?.heldAt !== undefined,
+    }
     const lookup = partition.offsetAt(timestamp, isolation)
-    if (!partition.tier) return { partitionIndex, errorCode: 0, ...(await lookup) }
+    if (!partition.tier) return { partitionIndex, errorCode: 0, ...own, ...(await lookup) }
     const limitMs =
       timeoutMs > 0 ? timeoutMs : broker.settings.value('remote.list.offsets.request.timeout.ms')
     const late = () => new KafkaError('REQUEST_TIMED_OUT', `the search took more than ${limitMs} ms`)
     return {
       partitionIndex,
       errorCode: 0,
+      ...own,
       ...(await withinTime(broker.clock, limitMs, lookup, late, 'list-offsets')),
     }
   } catch (error) {

@@ -29,12 +29,12 @@ export function topicList({ context }: Parts, { skip }: { skip: number }) {
 
 /** Lists what this broker leads of each topic, and its counters of what clients have written and read. */
 export function topicLoads({ context }: Parts, { skip }: { skip: number }) {
-  const { partitions } = context.cluster
+  const { partitions, metadata } = context.cluster
   return sliceOf(context, partitions.traffic, skip, ([name, { messagesIn, bytesIn, bytesOut }]) => {
     let [bytes, records] = [0, 0]
     for (const partition of partitions.ofTopic(name).filter(isLed)) {
       bytes += sizeOf(context, partition)
-      records += partition.highWatermark - partition.logStartOffset
+      records += partition.lagOf(0, metadata.gaps.of(partition.topicId, partition.index))
     }
     return { name, bytes, records, recordsIn: messagesIn, bytesIn, bytesOut, atMs: context.clock.mono() }
   })
@@ -42,12 +42,13 @@ export function topicLoads({ context }: Parts, { skip }: { skip: number }) {
 
 /** Lists the offsets and sizes of the partitions that this broker leads, of some topics or of all. */
 export function partitionRanges({ context }: Parts, input: { topics?: string[] | undefined; skip: number }) {
-  const { partitions } = context.cluster
+  const { partitions, metadata } = context.cluster
   const wanted = input.topics?.flatMap(topic => partitions.ofTopic(topic)) ?? partitions
   return sliceOf(context, wanted, input.skip, one => {
     if (!isLed(one)) return undefined
     const { topic, index: partition, logStartOffset: start, highWatermark: end } = one
-    return { topic, partition, start, end, bytes: sizeOf(context, one) }
+    const gaps = metadata.gaps.of(one.topicId, partition)
+    return { topic, partition, start, end, bytes: sizeOf(context, one), ...(gaps.length > 0 && { gaps }) }
   })
 }
 

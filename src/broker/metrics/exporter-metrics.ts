@@ -13,6 +13,7 @@
 import type { Metrics, Sample } from '../../base/metrics.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { GroupCoordinator } from '../../coordinator/group-coordinator.ts'
+import { pastGap } from '../../protocol/offset-gaps.ts'
 import { speaksForCluster } from './cluster-metrics.ts'
 import type { ReplicaStates } from './replica-states.ts'
 import { type ProgressParts, ShareProgress, type TopicProgress } from './share-progress.ts'
@@ -162,15 +163,18 @@ async function gatherGroups(
         // In Kafka's protocol, a negative offset means that there is none.
         if (committed.offset < 0) continue
         const partition = partitions.find(topic, partitionIndex)
-        if (!metadata.findTopic(topic)?.partitions[partitionIndex]) continue
+        const image = metadata.findTopic(topic)
+        if (!image?.partitions[partitionIndex]) continue
+        const gaps = metadata.gaps.of(image.topicId, partitionIndex)
+        const offset = pastGap(gaps, committed.offset)
         const labels = { consumergroup, topic, partition: String(partitionIndex) }
-        const lag = partition?.lagOf(committed.offset) ?? 0
-        samples.offsets.push({ labels, value: committed.offset })
+        const lag = partition?.lagOf(offset, gaps) ?? 0
+        samples.offsets.push({ labels, value: offset })
         // Only a broker that has a replica of the partition knows its end.
         if (partition) samples.lags.push({ labels, value: lag })
         const sum = sums.get(topic) ?? { offset: 0, lag: 0, seen: new Set() }
         sums.set(topic, {
-          offset: sum.offset + committed.offset,
+          offset: sum.offset + offset,
           lag: sum.lag + lag,
           seen: sum.seen.add(partitionIndex),
         })
@@ -207,14 +211,17 @@ function addShared(samples: GroupSamples, { partitions, ...ofTopic }: TopicProgr
  * fails at the first record of a partition would otherwise never show a lag.
  */
 function lagsWithoutOffset(
-  { partitions }: ExporterParts['cluster'],
+  { partitions, metadata }: ExporterParts['cluster'],
   labels: { consumergroup: string; topic: string },
   committed: ReadonlySet<number>,
 ): Sample[] {
   return partitions
     .ofTopic(labels.topic)
     .filter(({ index }) => !committed.has(index))
-    .map(one => ({ labels: { ...labels, partition: String(one.index) }, value: one.lagOf(0) }))
+    .map(one => ({
+      labels: { ...labels, partition: String(one.index) },
+      value: one.lagOf(0, metadata.gaps.of(one.topicId, one.index)),
+    }))
 }
 
 /**

@@ -2,11 +2,14 @@
 import { forEachConcurrently } from '../../base/semaphore.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { TopicImage } from '../../cluster/metadata/metadata.ts'
+import { isFinished } from '../../coordinator/delivery/state-batches.ts'
 import { CALLS_AT_ONCE } from '../../coordinator/groups/share/share-states.ts'
-import { NO_SUMMARY } from '../../coordinator/share-state/share-state-partition.ts'
+import type { ShareKey } from '../../coordinator/share-state/share-state.ts'
+import { NO_SUMMARY, type Summary } from '../../coordinator/share-state/share-state-partition.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { SHARE_STATE_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { ListOffsets } from '../../protocol/messages/list-offsets.ts'
+import { offsetsBetween } from '../../protocol/offset-gaps.ts'
 import { type Leaders, requireSuccess } from '../requests/broker-request.ts'
 import type { StateClient } from './state-client.ts'
 
@@ -51,7 +54,7 @@ export class ShareOffsets {
     const summarize = async (partition: number) => {
       hasStates ??= this.#hasStates()
       const key = { groupId, topicId: topic.topicId, partition }
-      return (await hasStates) ? await this.#states.call('summarize', key, {}) : NO_SUMMARY
+      return (await hasStates) ? await this.#summarize(key) : NO_SUMMARY
     }
     await forEachConcurrently(CALLS_AT_ONCE, offsets, async offset => {
       try {
@@ -79,6 +82,19 @@ export class ShareOffsets {
     return offsets
   }
 
+  /** Returns a summary whose count of finished offsets has none that is in a gap. */
+  async #summarize(key: ShareKey): Promise<Summary> {
+    const summary = await this.#states.call('summarize', key, {})
+    const gaps = this.#cluster.metadata.gaps.of(key.topicId, key.partition)
+    if (summary.deliveryCompleteCount <= 0 || gaps.every(({ end }) => end <= summary.startOffset))
+      return summary
+    const { startOffset, stateBatches } = await this.#states.call('read', key, { leaderEpoch: -1 })
+    const deliveryCompleteCount = stateBatches
+      .filter(isFinished)
+      .reduce((sum, one) => sum + offsetsBetween(one.firstOffset, one.lastOffset + 1, gaps), 0)
+    return { ...summary, startOffset, deliveryCompleteCount }
+  }
+
   /** A question alone must not create the topic of the states. This broker may not know of it yet. */
   async #hasStates(): Promise<boolean> {
     const { metadata } = this.#cluster
@@ -88,7 +104,7 @@ export class ShareOffsets {
 
   async #addLags(
     nodeId: number,
-    { name }: TopicImage,
+    { name, topicId }: TopicImage,
     offsets: ShareOffset[],
     finished: Map<ShareOffset, number>,
   ) {
@@ -98,7 +114,8 @@ export class ShareOffsets {
       try {
         const end = requireSuccess((await asking).topics[0]!.partitions[i]!).offset
         offset.endOffset = end
-        offset.lag = Math.max(0, end - offset.startOffset - finished.get(offset)!)
+        const gaps = this.#cluster.metadata.gaps.of(topicId, offset.partitionIndex)
+        offset.lag = Math.max(0, offsetsBetween(offset.startOffset, end, gaps) - finished.get(offset)!)
       } catch (error) {
         offset.error = error
       }

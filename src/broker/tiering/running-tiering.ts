@@ -25,7 +25,7 @@ export interface TieringOptions {
   serveOwn: (frame: Buffer) => Promise<Buffer>
 }
 
-const READ_ONLY = `nothing is uploaded, because ${REMOTE_READ_ONLY} is set, as on every copy of a cluster. If the original is gone for good, run: loggerhead remote adopt`
+const READ_ONLY = `nothing is uploaded, because ${REMOTE_READ_ONLY} is set, as on every copy of a cluster. Where the original has uploaded newer records, consumers wait for them. If the original is gone for good, run: loggerhead remote adopt`
 
 export class RunningTiering {
   readonly store: MeteredStore

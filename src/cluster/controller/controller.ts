@@ -147,6 +147,7 @@ export class Controller {
       // Without these, compaction would keep the records of the partitions forever.
       ...partitions.map((_, index) => ({ type: 'partition' as const, topicId, index, value: null })),
       { type: 'config', resourceType: ConfigResource.TOPIC, resourceName: name, value: null },
+      ...this.#metadata.gaps.deletionsOf(topicId),
       ...followDeletion(this.#metadata, topic),
     ]
   }

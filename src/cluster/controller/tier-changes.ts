@@ -1,5 +1,5 @@
 /**
- * Decides how tier records and purges change. Pure.
+ * Decides how tier records, purges and gaps change. Pure.
  *
  * Invariants:
  * - A new version is accepted only on top of the present one. Of two leaders that upload, one wins.
@@ -7,6 +7,9 @@
  *   without the store.
  * - Versions go on counting when tiering is switched off. So a late purge cannot hit a later upload.
  */
+
+import { type Gap, withGap, withoutOffsets } from '../../protocol/offset-gaps.ts'
+import type { GapsChange } from '../metadata/gap-table.ts'
 import { ConfigResource, type Metadata, type TopicImage } from '../metadata/metadata.ts'
 import type { MetadataChange } from '../metadata/metadata-records.ts'
 import {
@@ -27,6 +30,12 @@ export interface TierProposal {
   readonly nextProducerId?: number
   /** Set by an adoption that finds the history of which the metadata had lost the record. */
   readonly lowersStart?: boolean
+  /** Whether another cluster has uploaded the records after the present end. They may fill a gap. */
+  readonly isAdoption?: boolean
+  /**
+   * Gaps that a leader has found under `baseVersion`. They are all that a partition without tiering proposes.
+   */
+  readonly gaps?: readonly Gap[]
 }
 
 /** Returns the changes for the proposals that are accepted. A leader reads its record to see who has won. */
@@ -50,6 +59,24 @@ export function acceptProposals(metadata: Metadata, proposals: readonly TierProp
   }
   if (producerId === metadata.nextProducerId) return [...changes.values()]
   return [...changes.values(), { type: 'producerIds', nextProducerId: producerId }]
+}
+
+/** Returns the changes of gaps. Adoptions come last, so that no gap of the same call covers their records. */
+export function acceptGaps(metadata: Metadata, proposals: readonly TierProposal[]): GapsChange[] {
+  const changes = new Map<string, GapsChange>()
+  const ordered = [...proposals.filter(one => one.gaps?.length), ...proposals.filter(one => one.isAdoption)]
+  for (const { topicId, index, baseVersion, record, isAdoption, gaps = [] } of ordered) {
+    const { version, endOffset } = metadata.tiers.find(topicId, index)
+    if (!metadata.findTopicById(topicId)?.partitions[index] || baseVersion !== version) continue
+    const key = `${topicId} ${index}`
+    const present = changes.get(key)?.value ?? metadata.gaps.of(topicId, index)
+    if (isAdoption && present.length === 0) continue
+    const value = isAdoption
+      ? withoutOffsets(present, endOffset, record.endOffset)
+      : gaps.reduce(withGap, present)
+    changes.set(key, { type: 'gaps', topicId, index, value })
+  }
+  return [...changes.values()]
 }
 
 /** Returns the changes that go with new settings of a topic. Switching tiering off gives up its history. */

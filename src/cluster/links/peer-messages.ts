@@ -18,6 +18,7 @@
  * `gossip/gossip-messages` has the frames of gossip.
  */
 import { TierMetadataValue } from '../../protocol/internal/cluster-metadata.ts'
+import { gapFields } from '../../protocol/offset-gaps.ts'
 import {
   arrayOf,
   bool,
@@ -276,6 +277,8 @@ export const ProposeTiers = message('ProposeTiers', {
       record: struct(TierMetadataValue.fields),
       nextProducerId: int64.default(-1),
       lowersStart: bool.default(false),
+      isAdoption: bool.tagged(0),
+      gaps: arrayOf(gapFields).tagged(1),
     }),
   },
 })

@@ -61,7 +61,7 @@ export const PeerMethod = {
   ASK_VIEW: numbered(8, FeatureLevel.INSIGHT),
   /** A request of a service to the same service on another broker; see `ServiceHost.callBroker`. */
   CALL_SERVICE: numbered(9, FeatureLevel.EVENT_BUS),
-  /** New tier records, for the controller; see `tier-records`. */
+  /** New tier records and gaps, for the controller; see `tier-records`. */
   PROPOSE_TIERS: numbered(10, FeatureLevel.TIERED_STORAGE),
   /** A command or a query for the leader of a blob log; see `blob-log/calls`. */
   CALL_BLOB_LOG: numbered(11, FeatureLevel.OBJECTS),

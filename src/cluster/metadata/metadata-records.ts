@@ -28,6 +28,7 @@ import type { DecodedOf } from '../../protocol/schema.ts'
 import { DataFolderError } from '../../storage/directory/data-folder.ts'
 import { type AccessChange, decodeAccessChange, encodeAccessChange } from './access-records.ts'
 import type { QuotaEntity, QuotaValues } from './client-quotas.ts'
+import { decodeGaps, encodeGaps, type GapsChange } from './gap-table.ts'
 import { type KeyedBytes, tagged } from './record-bytes.ts'
 import type { ConfigChange } from './resource-configs.ts'
 import { decodeTierChange, encodeTierChange, type TierChange } from './tier-table.ts'
@@ -48,6 +49,7 @@ export type MetadataChange =
   | { type: 'clientQuota'; entity: QuotaEntity; value: QuotaValues | null }
   | AccessChange
   | TierChange
+  | GapsChange
 
 /** A replica of a partition. If it leaves the partition and returns, `joinedVersion` is another one. */
 export interface ReplicaImage {
@@ -177,6 +179,8 @@ export function encodeChange(change: MetadataChange): KeyedBytes {
       const values = change.value && Array.from(change.value, ([name, value]) => ({ key: name, value }))
       return { key, value: values && tagged(VERSION, encode(ClientQuotaMetadataValue, VERSION, { values })) }
     }
+    case 'gaps':
+      return encodeGaps(change)
     case 'tier':
     case 'purge':
       return encodeTierChange(change)
@@ -252,6 +256,8 @@ export function decodeChange(key: Buffer, value: Buffer | null): MetadataChange 
         value: values && new Map(values.map(one => [one.key, one.value])),
       }
     }
+    case MetadataRecordType.GAPS:
+      return decodeGaps(body, content)
     default: {
       const change = decodeAccessChange(type, body, content) ?? decodeTierChange(type, body, content)
       if (!change) throw tooOld(`records of type ${type}`)

@@ -22,6 +22,7 @@ import type { OffsetAndEpoch } from '../../storage/log/replica-checkpoint.ts'
 import type { AccessChange } from './access-records.ts'
 import { ClientQuotas } from './client-quotas.ts'
 import { FeatureLevel, LEVEL_FEATURE, levelTooLowText, UPGRADED_FEATURE } from './feature-level.ts'
+import { GapTable } from './gap-table.ts'
 import { METADATA_TOPIC_ID } from './metadata-log.ts'
 import {
   type BrokerImage,
@@ -97,6 +98,7 @@ export class Metadata {
   readonly onCertificateChange = new Subscribers()
   readonly storeAccess = new StoreAccess()
   readonly tiers = new TierTable()
+  readonly gaps = new GapTable()
   readonly #registrations = new Map<number, BrokerImage>()
   readonly #brokers = new Map<number, BrokerImage>()
   /** The `lostReplicas` of the brokers that have any, by `reportKey`. */
@@ -275,6 +277,9 @@ export class Metadata {
         return
       case 'clientQuota':
         this.clientQuotas.replay(change.entity, change.value)
+        return
+      case 'gaps':
+        this.gaps.replay(change)
         return
       case 'tier':
       case 'purge':

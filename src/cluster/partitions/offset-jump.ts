@@ -4,12 +4,34 @@
  */
 import type { Clock } from '../../base/clock.ts'
 import { KafkaError } from '../../protocol/errors.ts'
+import { type Gap, pastGap } from '../../protocol/offset-gaps.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { ControlType } from '../../protocol/record-control.ts'
+import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import type { Replica } from '../replica/replica.ts'
 
 /** Largest number of offsets in one batch. */
 const BATCH_OFFSETS_MAX = 2 ** 31 - 1
+/** Half of the shortest jump. An adoption may have filled a part of it. */
+export const JUMP_OFFSETS_MIN = 500_000_000
+
+/**
+ * Returns the offsets from `from` on at which a log may have a jump that is not among `known`. It reads no
+ * batch: a jump begins a leader epoch, and few epochs have that many records.
+ */
+export function findJumps(
+  { epochs, endOffset }: PartitionLog,
+  known: readonly Gap[],
+  from: number,
+): number[] {
+  if (endOffset - from < JUMP_OFFSETS_MIN) return []
+  return epochs.entries.flatMap(({ startOffset }, slot) => {
+    const start = Math.max(startOffset, from)
+    const end = epochs.entries[slot + 1]?.startOffset ?? endOffset
+    const unknown = pastGap(known, start)
+    return end - unknown >= JUMP_OFFSETS_MIN ? unknown : []
+  })
+}
 
 /** Makes the jump of a leader, if it has one to make. Throws if the log accepts no appends. */
 export function skipLostOffsets(replica: Replica, clock: Clock): void {
@@ -34,9 +56,10 @@ export function skipOffsets(replica: Replica, offset: number, clock: Clock): voi
 }
 
 /** Called when a replica begins to lead. If its log accepts no appends now, the next append tries again. */
-export function trySkippingLostOffsets(replica: Replica, clock: Clock): void {
+export function trySkippingLostOffsets(replica: Replica, floor: number, clock: Clock): void {
   try {
     skipLostOffsets(replica, clock)
+    skipOffsets(replica, floor, clock)
   } catch (error) {
     if (!(error instanceof KafkaError)) throw error
   }

@@ -9,14 +9,18 @@
  *   breaks this. The leader then skips these offsets.
  * - A new leader catches up with the metadata before it serves its history. Otherwise deleted records could
  *   return for a moment. Records on its own disk need no controller.
+ * - No consumer passes offsets for which an adoption may still bring records.
  */
+
+import { isPromise } from '../../base/built-ins.ts'
 import { type Clock, withinTime } from '../../base/clock.ts'
 import { KafkaError } from '../../protocol/errors.ts'
+import { findAborted } from '../../storage/log/aborted-index.ts'
 import { type EpochEnd, LeaderEpochs } from '../../storage/log/leader-epochs.ts'
 import type { TimestampedOffset } from '../../storage/log/timestamp-search.ts'
 import type { ReadBounds } from '../../storage/remote/chunks.ts'
 import type { TierRecord } from '../metadata/tier-table.ts'
-import { skipOffsets } from './offset-jump.ts'
+import { findJumps, JUMP_OFFSETS_MIN, skipOffsets } from './offset-jump.ts'
 import {
   emptySlice,
   type PartitionSlice,
@@ -41,6 +45,10 @@ export class PartitionTier {
    * everything: the store may be the wrong one, such as a folder that only another broker has.
    */
   isVerified = false
+  /**
+   * Set while an adoption that has found newer records is not complete. The cluster need not be a known copy.
+   */
+  isAdopting = false
 
   constructor(partition: TieredReplica, records: TierRecords, clock: Clock) {
     this.partition = partition
@@ -97,6 +105,34 @@ export class PartitionTier {
   get uploadStart(): number {
     const { startOffset, endOffset } = this.record
     return Math.max(startOffset, endOffset)
+  }
+
+  /**
+   * The offset at which consumers wait, if they do: the start of a jump whose offsets the original of this
+   * cluster may have uploaded. It stands in for the high watermark, until the jump is recorded as a gap.
+   */
+  get heldAt(): number | undefined {
+    const { topicId, index, log } = this.partition
+    if (log.endOffset - log.startOffset < JUMP_OFFSETS_MIN || this.isReadOnly) return undefined
+    if (!this.isAdopting && !this.#records.awaitsAdoption) return undefined
+    const [jump] = findJumps(log, this.#records.gapsOf(topicId, index), this.uploadStart)
+    return jump === undefined ? undefined : Math.min(jump, log.committedEnd)
+  }
+
+  /**
+   * The same for read_committed. The original may have committed the transactions that the restore aborts.
+   */
+  get heldStableAt(): number | undefined {
+    const { heldAt, partition } = this
+    if (heldAt === undefined) return undefined
+    const crossing = findAborted(partition.log, heldAt, heldAt + 1)
+    if (!isPromise(crossing))
+      return Math.max(
+        this.uploadStart,
+        crossing.reduce((first, one) => Math.min(first, one.firstOffset), heldAt),
+      )
+    crossing.catch(() => {}) // a fetch reports an index that cannot be read
+    return this.uploadStart
   }
 
   /** The last record in the bucket. Undefined before the first upload. A deleted record has no epoch. */

@@ -16,6 +16,7 @@ import { Semaphore } from '../../base/semaphore.ts'
 import { errorCodeOf } from '../../protocol/error-code-of.ts'
 import { ErrorCode, type ErrorName, isRetriable, KafkaError } from '../../protocol/errors.ts'
 import { GROUP_TOPIC } from '../../protocol/internal/topic-names.ts'
+import { type Gap, offsetsBetween } from '../../protocol/offset-gaps.ts'
 import {
   baseSequenceOf,
   isTransactional,
@@ -35,7 +36,7 @@ import type { TimestampedOffset } from '../../storage/log/timestamp-search.ts'
 import type { Replica } from '../replica/replica.ts'
 import { joinedVersionOf } from '../replica/replica-id.ts'
 import { BatchValidator, mayGrow, type StorageRules } from './batch-validator.ts'
-import { skipLostOffsets } from './offset-jump.ts'
+import { skipLostOffsets, skipOffsets } from './offset-jump.ts'
 import { LATEST, lookUpOffset } from './offset-lookup.ts'
 import type { PartitionTier } from './partition-tier.ts'
 import { PostponedBatches } from './postponed-batches.ts'
@@ -103,6 +104,10 @@ export class Partition {
   ready: Promise<void> = READY
   /** Set while the topic has its history in a bucket. */
   tier: PartitionTier | undefined
+  /**
+   * The lowest offset that a new record may get. Groups pass the offsets between the log's end and it unread.
+   */
+  offsetFloor = 0
 
   constructor(
     names: { topic: string; topicId: string; index: number },
@@ -178,16 +183,16 @@ export class Partition {
   }
 
   /**
-   * Returns the number of offsets from a group's committed offset to the high watermark. Deleted records do
-   * not count.
+   * Returns the number of offsets from a group's committed offset to the high watermark. Deleted records and
+   * gaps do not count.
    */
-  lagOf(committedOffset: number): number {
-    return Math.max(0, this.highWatermark - Math.max(committedOffset, this.logStartOffset))
+  lagOf(committedOffset: number, gaps: readonly Gap[]): number {
+    return offsetsBetween(Math.max(committedOffset, this.logStartOffset), this.highWatermark, gaps)
   }
 
   /** First offset that consumers cannot read yet. */
   get highWatermark(): number {
-    return this.log.committedEnd
+    return this.tier?.heldAt ?? this.log.committedEnd
   }
 
   /**
@@ -196,7 +201,7 @@ export class Partition {
    */
   get lastStableOffset(): number {
     const { producers, committedEnd, startOffset } = this.log
-    return Math.max(startOffset, producers.lastStableOffset(committedEnd))
+    return Math.max(startOffset, producers.lastStableOffset(this.tier?.heldStableAt ?? committedEnd))
   }
 
   /**
@@ -322,6 +327,7 @@ export class Partition {
   ): AppendResponse {
     const { log } = this
     if (this.replica.jump && !rules.hasOwnCounters) skipLostOffsets(this.replica, this.#clock)
+    skipOffsets(this.replica, this.offsetFloor, this.#clock)
     if (producerIdOf(batch, 0) !== NO_PRODUCER_ID) {
       if (this.#postponed && !log.producers.has(producerIdOf(batch, 0))) this.#postponed.requireTurn(batch)
       const verdict = log.producers.check(batch, 0)
@@ -627,6 +633,6 @@ export class Partition {
   }
 
   #readLimit(isolation: number): number {
-    return isolation === IsolationLevel.READ_COMMITTED ? this.lastStableOffset : this.log.committedEnd
+    return isolation === IsolationLevel.READ_COMMITTED ? this.lastStableOffset : this.highWatermark
   }
 }

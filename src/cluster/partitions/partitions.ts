@@ -32,6 +32,7 @@ import { Replica } from '../replica/replica.ts'
 import { joinedVersionOf, replicaIdOf } from '../replica/replica-id.ts'
 import type { Replicas } from '../replica/replicas.ts'
 import { BatchValidator } from './batch-validator.ts'
+import type { GapRecorder } from './gap-recorder.ts'
 import { trySkippingLostOffsets } from './offset-jump.ts'
 import { Partition, type PartitionRules } from './partition.ts'
 import { PartitionTier } from './partition-tier.ts'
@@ -98,6 +99,7 @@ export class Partitions {
   filter: ReplicaFilter | undefined
   /** Must be set if topics can be tiered. */
   tierRecords: TierRecords | undefined
+  gapRecorder: GapRecorder | undefined
   /** Counters for topics that were deleted, and for requests that name an unknown topic. */
   readonly strayTraffic = new TopicTraffic()
 
@@ -335,7 +337,16 @@ export class Partitions {
       partition.log.configure(log)
       partition.rules = rules
       this.#followTiering(partition)
+      if (partition.replica.isServing) this.#skipLostOffsets(partition)
     }
+  }
+
+  #skipLostOffsets(partition: Partition): void {
+    const { topicId, index, replica, rules } = partition
+    if (rules.hasOwnCounters) return
+    partition.offsetFloor = this.#metadata.gaps.endOf(topicId, index)
+    trySkippingLostOffsets(replica, partition.offsetFloor, this.#clock)
+    this.gapRecorder?.note(partition)
   }
 
   #followTiering(partition: Partition): void {
@@ -486,7 +497,7 @@ export class Partitions {
     const partition = new Partition(names, replica, rules, this.#clock, traffic, this.validator)
     this.#followTiering(partition)
     replica.onServing = isServing => {
-      if (isServing && !rules.hasOwnCounters) trySkippingLostOffsets(replica, this.#clock)
+      if (isServing) this.#skipLostOffsets(partition)
       if (isServing) partition.ready = Promise.all(this.onLead.notify(partition)).then(() => {})
       else {
         this.onFollow.notify(partition)

@@ -9,13 +9,14 @@ import { type Clock, withinTime } from '../../base/clock.ts'
 import { Subscribers } from '../../base/subscribers.ts'
 import { decode, encode } from '../../protocol/codec.ts'
 import { KafkaError } from '../../protocol/errors.ts'
-import { acceptProposals, type TierProposal } from '../controller/tier-changes.ts'
+import type { Gap } from '../../protocol/offset-gaps.ts'
+import { acceptGaps, acceptProposals, type TierProposal } from '../controller/tier-changes.ts'
 import { ProposeTiers } from '../links/peer-messages.ts'
 import { PeerMethod } from '../links/peer-methods.ts'
 import type { Peers } from '../links/peers.ts'
-import type { Metadata } from '../metadata/metadata.ts'
+import { ConfigResource, type Metadata } from '../metadata/metadata.ts'
 import type { MetadataLog } from '../metadata/metadata-log.ts'
-import type { Purge, TierRecord } from '../metadata/tier-table.ts'
+import { type Purge, REMOTE_READ_ONLY, type TierRecord } from '../metadata/tier-table.ts'
 import type { RemoteReader } from './remote-reader.ts'
 
 export interface TierRecordsOptions {
@@ -46,9 +47,21 @@ export class TierRecords {
       const log = options.log()
       log.requireController()
       await log.replica.confirm() // a call without changes must not get the old state of a deposed controller
-      await log.change(() => ({ changes: acceptProposals(metadata, proposals), result: undefined }))
+      await log.change(() => ({
+        changes: [...acceptGaps(metadata, proposals), ...acceptProposals(metadata, proposals)],
+        result: undefined,
+      }))
       return Buffer.alloc(0)
     })
+  }
+
+  /** Whether the cluster is a copy that has not adopted the bucket of its original. */
+  get awaitsAdoption(): boolean {
+    return this.#options.metadata.configsOf(ConfigResource.BROKER, '').get(REMOTE_READ_ONLY) === 'true'
+  }
+
+  gapsOf(topicId: string, index: number): readonly Gap[] {
+    return this.#options.metadata.gaps.of(topicId, index)
   }
 
   find(topicId: string, index: number): TierRecord {

@@ -9,21 +9,28 @@
  * A broker that finds another controller has only moved, so nothing changes. The setting is committed before
  * any broker is registered, and so before any of them uses the store. `tier/adoption` is the way back.
  */
+
+import type { Clock } from '../../base/clock.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import { ConfigResource, type Metadata } from '../metadata/metadata.ts'
 import { REMOTE_READ_ONLY } from '../metadata/tier-table.ts'
+import { producerIdAfterLoss } from '../partitions/producer-ids.ts'
 import type { OpenMetadata } from './metadata-start.ts'
 
 /** Makes the store read-only if the metadata is in a copied folder. Only the controller can. */
 export async function protectOriginal(
-  { metadata, hasStore }: { metadata: Metadata; hasStore?: boolean },
+  { metadata, hasStore, clock }: { metadata: Metadata; hasStore?: boolean; clock: Clock },
   { log, holder }: OpenMetadata,
 ): Promise<void> {
   if (!holder.rollback.isCopy) return
   await log.change(() => {
     const value = new Map(metadata.configsOf(ConfigResource.BROKER, '')).set(REMOTE_READ_ONLY, 'true')
     const change = { type: 'config' as const, resourceType: ConfigResource.BROKER, resourceName: '', value }
-    return { changes: hasStore || !metadata.tiers.isEmpty ? [change] : [], result: undefined }
+    // A plain copy makes no jump. But if a producer of the original and a new one shared an id, the batches
+    // of one would count as duplicates of the other's.
+    const nextProducerId = producerIdAfterLoss(metadata.nextProducerId, clock.wall())
+    const ids = log.replica.jump ? [] : [{ type: 'producerIds' as const, nextProducerId }]
+    return { changes: hasStore || !metadata.tiers.isEmpty ? [change, ...ids] : ids, result: undefined }
   })
 }
 

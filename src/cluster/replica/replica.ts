@@ -423,9 +423,9 @@ export class Replica {
     return this.#jump
   }
 
-  /** Plans a jump, unless one is pending. Called if this replica has gone back, and is the only one. */
-  requireJump(): void {
-    const origin = this.#jumpOrigin
+  /** Plans a jump, unless one is pending. Called if the partition has gone back from `endOffset` or later. */
+  requireJump(endOffset = this.log.endOffset): void {
+    const origin = { ...this.#jumpOrigin, endOffset }
     if (!this.#jump) this.#beginJump(planJump({ lostSinceMs: origin.wallMs }, origin))
   }
 

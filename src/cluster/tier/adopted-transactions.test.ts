@@ -49,6 +49,7 @@ test.for(['commit', 'abort'] as const)(
       }
       for (const value of 'ab') await commit(original, value)
       await startOn(scene, backup)
+      expect(scene.leader('orders').lastStableOffset).toBe(0)
       await adoptBucket(scene.cluster.client)
       await scene.untilRemote('orders')
       await committed(scene) // only with a warm cache does a response span several pieces
@@ -63,3 +64,23 @@ test.for(['commit', 'abort'] as const)(
       expect(await scene.consume('orders')).toEqual(expected)
     }),
 )
+
+test('transactions whose markers the bucket lacks end as they did in the original', () =>
+  play(async scene => {
+    await scene.createTopic('orders', { 'local.retention.ms': -2 })
+    const begin = async (name: string) => {
+      const producer = await openProducer(scene, name)
+      await producer.write(name)
+      return producer
+    }
+    const [good, bad] = [await begin('committed'), await begin('aborted'), await begin('open')]
+    const backup = await backUp(scene)
+    await good.commit()
+    await bad.abort()
+    await scene.cluster.pause(3_000)
+    await startOn(scene, backup)
+    expect(await adoptBucket(scene.cluster.client)).toMatchObject([
+      { outcome: 'the bucket ends at offset 2' },
+    ])
+    expect(await committed(scene)).toEqual(['committed'])
+  }))

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { QueueMember } from '../../../test/support/heartbeat-member.ts'
 import {
   backUpHost,
   type KeptBackup,
@@ -9,11 +10,17 @@ import {
 import { TierScene } from '../../../test/support/tier-scene.ts'
 import { adoptBucket } from '../../client/admin/adoption.ts'
 import { alterConfigs } from '../../client/admin/configs.ts'
+import { commitOffsets, fetchCommitted } from '../../client/group-offsets.ts'
+import { alterShareOffsets, fetchShareOffsets } from '../../client/share/share-offsets.ts'
 import { DeleteTopics } from '../../protocol/messages/delete-topics.ts'
 import { ZERO_UUID } from '../../protocol/schema.ts'
 import { repairPartition } from '../../storage/directory/repair.ts'
 
 const system = { tags: 'system' }
+const FEW_PARTITIONS = {
+  'offsets.topic.num.partitions': 1,
+  'share.coordinator.state.topic.num.partitions': 1,
+}
 const ADOPT = expect.stringContaining('run: loggerhead remote adopt')
 
 async function write(scene: TierScene, ...values: string[]): Promise<void> {
@@ -65,7 +72,7 @@ test('a restored backup only reads the bucket, and has the records of both sides
     const tier = scene.leader('orders').tier!
     await tier.awaitEpochOf(0) // a consumer's ListOffsets does this before its first fetch
     expect(tier.epochAt(0)).toBe(0)
-    expect(await scene.consume('orders')).toEqual(['before', 'in the tail', 'only on the copy'])
+    expect(await scene.consume('orders')).toEqual(['before', 'in the tail'])
     expect(bucket.requests).toMatchObject({ put, delete: deletes })
     expect(scene.problemOf()).toEqual(ADOPT)
 
@@ -75,6 +82,53 @@ test('a restored backup only reads the bucket, and has the records of both sides
     expect(await scene.consume('orders')).toEqual(all)
     expect(scene.problemOf()).toBeUndefined()
   }))
+
+test('a worker that connects before the adoption gets the records that return', system, () =>
+  TierScene.play(
+    async scene => {
+      const { cluster } = scene
+      await scene.createTopic('orders')
+      await write(scene, 'done')
+      await alterShareOffsets(cluster.client, 'workers', [{ topic: 'orders', partition: 0, offset: 1 }])
+      const backup = await backUp(scene)
+      await write(scene, 'returns')
+      await startOn(scene, backup)
+      await scene.produce('orders', ['new'])
+      const worker = await new QueueMember(cluster.client, 'workers', 'ann', 'orders').settle(1)
+      expect(await worker.fetch(1, 3_000)).toEqual({})
+      await adopt(scene)
+      expect(await fetchShareOffsets(cluster.client, 'workers')).toMatchObject([{ lag: 2 }])
+      expect(await worker.fetch(1, 3_000)).toEqual({ 1: 1 })
+    },
+    { settings: FEW_PARTITIONS },
+  ),
+)
+
+test(
+  'a copy that lacks nothing serves new records, and the adoption warns if the original has gone on',
+  system,
+  () =>
+    TierScene.play(
+      async scene => {
+        const { cluster, bucket } = scene
+        await scene.createTopic('orders')
+        await write(scene, 'common')
+        await commitOffsets(cluster.client, 'idle', [{ topic: 'orders', partition: 0, offset: 1 }])
+        const [backup, { names }] = [await backUp(scene), scene]
+        await write(scene, 'late')
+        const late = [...bucket.objects].filter(([name]) => !names.some(one => name.endsWith(one)))
+        for (const [name] of late) bucket.objects.delete(name)
+        await startOn(scene, backup)
+        await scene.produce('orders', ['new'])
+        await cluster.pause(2_000)
+        expect(await scene.consume('orders')).toEqual(['common', 'new'])
+        for (const [name, bytes] of late) bucket.objects.set(name, bytes)
+        expect(await adopt(scene)).toEqual([expect.stringContaining('groups may have passed records')])
+        expect(await fetchCommitted(cluster.client, 'idle')).toMatchObject([{ offset: 1 }])
+      },
+      { settings: FEW_PARTITIONS },
+    ),
+)
 
 test('the copy of a stopped broker purges nothing, also after a restart', system, () =>
   TierScene.play(async scene => {
@@ -123,13 +177,13 @@ test('refuses to drop records that have the same offsets and epochs as others in
     ])
     expect(scene.problemOf()).toEqual(ADOPT)
     await scene.produce('orders', ['after the refusal'])
-    expect(await scene.consume('orders', 1)).toEqual(['copy', 'after the refusal'])
+    expect(await scene.consume('orders', 1)).toEqual(['copy'])
     expect(await adopt(scene, true)).toEqual([expect.stringContaining('given up: ')])
     expect(await scene.consume('orders')).toEqual(['common', 'original 1', 'original 2', 'after the refusal'])
   }),
 )
 
-test('a plain copy gets a leader epoch above those of its original', system, () =>
+test('a plain copy gets a leader epoch, offsets and producer ids above those of its original', system, () =>
   TierScene.play(async scene => {
     await scene.createTopic('orders')
     const copy = await copyStopped(scene)
@@ -139,6 +193,8 @@ test('a plain copy gets a leader epoch above those of its original', system, () 
     await startOn(scene, copy)
     expect(await adopt(scene)).toEqual(['the bucket ends at offset 1'])
     expect(scene.leader('orders').leaderEpoch).toBeGreaterThan(50)
+    expect(scene.leader('orders').highWatermark).toBeGreaterThan(1e9)
+    expect(await scene.nodeOf(1).admin.takeProducerId()).toBeGreaterThan(1e12)
     expect(await scene.consume('orders')).toEqual(['a'])
   }),
 )

@@ -9,18 +9,21 @@
  * - The operator has said that the other cluster is gone.
  * - It only reads the store, but for the marks of a history that is given up.
  * - If records of either side would be lost, it refuses and names them, unless it is forced.
+ * - Until then, consumers wait before the skipped offsets (`PartitionTier.heldAt`).
+ * - In the bucket's offsets, a transaction ends as it did in the original.
  */
 import type { Clock } from '../../base/clock.ts'
 import { CorruptionError } from '../../base/disk.ts'
 import { isMissing, listPages } from '../../base/objects/object-store.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import * as batch from '../../protocol/record-batch.ts'
+import { buildEndTransactionMarker } from '../../protocol/record-control.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import type { Archive } from '../../storage/remote/archive.ts'
+import { newestManifest } from '../../storage/remote/catalog.ts'
 import type { Manifest } from '../../storage/remote/manifest.ts'
 import { MARKS, pieceName, versionOfId, versionOfName } from '../../storage/remote/names.ts'
 import { NO_TIER, type TierRecord } from '../metadata/tier-table.ts'
-import { skipOffsets } from '../partitions/offset-jump.ts'
 import type { Partition } from '../partitions/partition.ts'
 import { recordOf } from './record-of.ts'
 import type { TierContext } from './tier-context.ts'
@@ -30,6 +33,8 @@ interface Adoption {
   readonly record: TierRecord
   /** The records that would be lost, as sentences. */
   readonly losses: readonly string[]
+  /** What consumers may miss although the records are there, as sentences. */
+  readonly warnings: readonly string[]
 }
 
 /** Returns a sentence about the outcome. Throws POLICY_VIOLATION if records would be lost. */
@@ -50,9 +55,13 @@ export async function adopt(
     mark === base.manifest || versionOfId(mark) <= Math.max(purged, versionOfId(base.manifest) - 1)
   const id = isOwn ? base.manifest : mark
   const manifest = id === '' ? undefined : await findManifest(archive, id)
-  if (isOwn && (manifest || id === '')) return 'the bucket has nothing newer'
-  const { record, losses } = manifest
-    ? await planAdoption(partition, archive, manifest, clock)
+  if (isOwn && (manifest || id === '')) {
+    await admitConsumers(cluster, partition)
+    return 'the bucket has nothing newer'
+  }
+  if (manifest) await jumpPast(partition, manifest.endOffset)
+  const { record, losses, warnings } = manifest
+    ? await planAdoption(partition, archive, manifest)
     : planFreshStart(partition, id)
   if (losses.length > 0 && !isForced) throw new KafkaError('POLICY_VIOLATION', losses.join('; '))
   // Java's consumer ignores metadata with a lower epoch than that of its last record.
@@ -65,13 +74,70 @@ export async function adopt(
   const lowersStart = record.startOffset < base.startOffset && tier.startOffset === base.startOffset
   const { topicId, index } = partition
   const proposal = { topicId, index, baseVersion: base.version, record: { ...record, version }, lowersStart }
-  await cluster.tierRecords.propose(proposal)
+  if (manifest) await endTransactions(partition, manifest, clock)
+  await cluster.tierRecords.propose({ ...proposal, isAdoption: true })
   if (tier.record.version !== version || tier.record.manifest !== record.manifest)
     throw new KafkaError('NOT_LEADER_OR_FOLLOWER', 'the partition has changed meanwhile')
   if (!manifest) await deleteMarks(archive, version)
   await tier.catchUp()
+  await admitConsumers(cluster, partition)
   const outcome = manifest ? `the bucket ends at offset ${record.endOffset}` : 'the history begins again'
-  return [outcome, ...losses.map(loss => `given up: ${loss}`)].join('; ')
+  return [outcome, ...losses.map(loss => `given up: ${loss}`), ...warnings].join('; ')
+}
+
+/**
+ * Lets the consumers of a copy pass its jump without an adoption, if records wait for them, and the original
+ * has uploaded nothing that they would miss. While no record waits, they lose nothing by staying.
+ */
+export async function admitIfComplete(
+  { cluster }: TierContext,
+  partition: Partition,
+  archive: Archive,
+): Promise<void> {
+  const { tier, log, lastStableOffset } = partition
+  if (tier?.heldAt === undefined || !(await lastRecordsIn(log, lastStableOffset, log.committedEnd))) return
+  const newest = await newestManifest(archive)
+  // A store that lacks even the known history may be the wrong one.
+  if (newest ? newest.endOffset <= lastStableOffset : tier.record.manifest === '')
+    await admitConsumers(cluster, partition)
+}
+
+async function admitConsumers({ gapRecorder }: TierContext['cluster'], partition: Partition): Promise<void> {
+  await gapRecorder.record(partition)
+  partition.tier!.isAdopting = false
+}
+
+/**
+ * Makes sure that no new record gets an offset that the original has used. A plain copy has not jumped yet.
+ */
+async function jumpPast({ replica, log, tier }: Partition, endOffset: number): Promise<void> {
+  replica.requireServing()
+  tier!.isAdopting = true
+  if (log.endOffset >= endOffset) return log.whenCommitted(endOffset)
+  replica.requireJump(endOffset)
+  replica.campaign()
+  throw new KafkaError('NOT_LEADER_OR_FOLLOWER', 'the leader of the next term goes on')
+}
+
+/**
+ * Appends the markers that the original has not uploaded. Without its abort marker, a consumer would also
+ * drop a producer's later transactions. They have the epochs that this cluster knows, so that they fence
+ * nobody.
+ */
+async function endTransactions(
+  partition: Partition,
+  { transactions }: Manifest,
+  clock: Clock,
+): Promise<void> {
+  const { replica, log } = partition
+  const known = new Map(log.producers.entriesAt(log.endOffset).map(one => [one.producerId, one]))
+  for (const { producerId, isAborted } of transactions) {
+    if (log.producers.findInTransaction(producerId)) continue // its coordinator sends a marker
+    const { producerEpoch = 0, coordinatorEpoch = 0 } = known.get(producerId) ?? {}
+    const end = { producerId, producerEpoch, coordinatorEpoch, isCommit: !isAborted, hasNewEpoch: false }
+    replica.append(buildEndTransactionMarker(end, clock.wall()))
+  }
+  await log.whenCommitted(log.endOffset)
 }
 
 /** Returns undefined if the manifest is missing or damaged. */
@@ -96,21 +162,17 @@ function planFreshStart({ tier }: Partition, id: string): Adoption {
   return {
     record: { ...NO_TIER, startOffset: localStart },
     losses: [`the manifest ${id} is missing or damaged, so nobody knows where the bucket ${gone}`],
+    warnings: [],
   }
 }
 
 async function planAdoption(
-  { tier, log, replica }: Partition,
+  { tier, log, highWatermark }: Partition,
   archive: Archive,
   manifest: Manifest,
-  clock: Clock,
 ): Promise<Adoption> {
   const { record: base, localStart } = tier!
   const { endOffset } = manifest
-  // From here on, no new record gets an offset that the bucket has.
-  replica.requireServing()
-  skipOffsets(replica, endOffset, clock)
-  await log.whenCommitted(endOffset)
   // `PartitionTier` raises the start with a version of its own if the metadata has lost tier records.
   const wasRaised = base.version > versionOfId(base.manifest) && base.startOffset > base.endOffset
   const isJoined = wasRaised && localStart <= endOffset
@@ -129,11 +191,26 @@ async function planAdoption(
   const last = await lastRecordsIn(log, common, endOffset)
   if (last && !(await hasBatch(archive, manifest, last.head, log)))
     losses.push(`the brokers and the bucket have different records among ${rangeText(common, last.end)}`)
-  // Two copies may use the same epoch. Without one, the log gives way to the bucket, even after a crash.
-  const head = startOffset < endOffset ? await headAt(log, endOffset - 1) : undefined
-  const isLacking = head !== undefined && !(await hasBatch(archive, manifest, head, log))
+  const differsBefore = async (end: number) => {
+    const head = startOffset < end ? await headAt(log, end - 1) : undefined
+    return head !== undefined && !(await hasBatch(archive, manifest, head, log))
+  }
+  const warnings: string[] = []
+  const visibleEnd = Math.min(highWatermark, endOffset)
+  if (common < visibleEnd && (await differsBefore(visibleEnd)))
+    warnings.push(
+      `groups may have passed records that return among ${rangeText(common, endOffset)}: move them back with loggerhead group seek`,
+    )
+  if (startOffset > base.startOffset)
+    warnings.push(
+      `the original has deleted ${rangeText(base.startOffset, startOffset)}: a group among them follows its auto.offset.reset`,
+    )
+  // Two copies may use the same epoch. Without one, the log gives way to the bucket, even after a crash. It
+  // must also if it has all the batches, but would abort those of a transaction that the original has
+  // committed.
+  const givesWay = (await differsBefore(endOffset)) || manifest.transactions.some(one => !one.isAborted)
   const record = recordOf(manifest, base.version)
-  return { record: { ...record, startOffset, epoch: isLacking ? -1 : record.epoch }, losses }
+  return { record: { ...record, startOffset, epoch: givesWay ? -1 : record.epoch }, losses, warnings }
 }
 
 /** Returns the last batch in a range that has records for consumers, and where they end in the range. */

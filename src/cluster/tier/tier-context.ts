@@ -5,6 +5,7 @@ import type { ObjectStore } from '../../base/objects/object-store.ts'
 import type { Random } from '../../base/random.ts'
 import type { RetentionClock } from '../../base/retention-clock.ts'
 import type { Metadata } from '../metadata/metadata.ts'
+import type { GapRecorder } from '../partitions/gap-recorder.ts'
 import type { Partition } from '../partitions/partition.ts'
 import type { TierRecords } from '../partitions/tier-records.ts'
 import type { UploadQuota } from './upload-quota.ts'
@@ -30,6 +31,7 @@ export interface TieredCluster {
   readonly metadata: Metadata
   readonly partitions: Iterable<Partition>
   readonly tierRecords: TierRecords
+  readonly gapRecorder: GapRecorder
 }
 
 export interface TierContext {

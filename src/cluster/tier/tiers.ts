@@ -15,7 +15,7 @@ import { topicPrefix } from '../../storage/remote/names.ts'
 import type { Partition } from '../partitions/partition.ts'
 import type { PartitionTier } from '../partitions/partition-tier.ts'
 import type { TieredReplica } from '../partitions/remote-reader.ts'
-import { adopt } from './adoption.ts'
+import { admitIfComplete, adopt } from './adoption.ts'
 import { Purges } from './purges.ts'
 import { Rewriter } from './rewriter.ts'
 import { RoundSlots } from './round-slots.ts'
@@ -192,7 +192,10 @@ export class Tiers {
     const isDue = (await led.round.look()) || led.running.failures > 0
     // The owner of the bucket may delete what it has, so local retention must not rely on it.
     if (this.whyReadOnly()) led.tier.isVerified = false
-    if (this.whyReadOnly()) return
+    if (this.whyReadOnly()) {
+      const admit = () => admitIfComplete(this.#context, partition, this.archiveOf(partition))
+      return void this.#attempt(led.running, partition.log.folder, () => this.#takeOvers.run(admit))
+    }
     if (led.running.failures === 0 && led.rewriter.isDue)
       void this.#attempt(led.rewriting, partition.log.folder, () => led.rewriter.run())
     if (!isDue) return

@@ -6,6 +6,7 @@ import type {
   OffsetFetchGroupResult,
   OffsetFetchTopicResult,
 } from '../../protocol/messages/offset-fetch.ts'
+import { type Gap, pastGap } from '../../protocol/offset-gaps.ts'
 import { RequestBudget } from '../../protocol/request-budget.ts'
 import { ZERO_UUID } from '../../protocol/schema.ts'
 import type { GroupStore } from './group-store.ts'
@@ -55,7 +56,10 @@ export async function fetchOffsets(
       if (isUnstable(wanted, partitionIndex)) return unstable(partitionIndex)
       const committed = await store.find(groupId, wanted, partitionIndex)
       const isStale = committed && wantedId !== undefined && !isOfTopic(committed, wantedId)
-      return answer(partitionIndex, isStale ? undefined : committed)
+      return answer(
+        partitionIndex,
+        isStale || !committed ? undefined : beyondGap(committed, topics.gapsOf(wanted, partitionIndex)),
+      )
     })
     return { name, topicId, partitions: await partitions }
   })
@@ -85,11 +89,22 @@ async function fetchAll(
     }
     result.partitions.push(
       budget.charge(
-        isUnstable(topic, partitionIndex) ? unstable(partitionIndex) : answer(partitionIndex, committed),
+        isUnstable(topic, partitionIndex)
+          ? unstable(partitionIndex)
+          : answer(partitionIndex, beyondGap(committed, topics.gapsOf(topic, partitionIndex))),
       ),
     )
   }
   return [...results.values()]
+}
+
+/**
+ * Reports an offset in a gap as the end of that gap, because tools take its distance from the end of the log
+ * for the lag. With its old leader epoch, a consumer would conclude that the log was truncated (KIP-320).
+ */
+function beyondGap(committed: CommittedOffset, gaps: readonly Gap[]): CommittedOffset {
+  const offset = pastGap(gaps, committed.offset)
+  return offset === committed.offset ? committed : { ...committed, offset, leaderEpoch: -1 }
 }
 
 function nameOf({ topic, partitionIndex }: { topic: string; partitionIndex: number }): string {

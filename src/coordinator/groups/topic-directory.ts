@@ -5,10 +5,12 @@
  * its members could not learn of the change any sooner. So a change of the metadata costs nothing for groups
  * that are idle.
  */
+import type { Gap } from '../../protocol/offset-gaps.ts'
 
 export interface TopicDirectory {
   findTopic(name: string): { topicId: string; partitions: number } | undefined
   findTopicName(topicId: string): string | undefined
+  gapsOf(name: string, partition: number): readonly Gap[]
   findLayout(name: string): TopicLayout | undefined
   /** Yields the names of all topics. They may change between two of them. */
   names(): Iterable<string>

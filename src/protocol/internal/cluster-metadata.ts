@@ -1,3 +1,4 @@
+import { gapFields } from '../offset-gaps.ts'
 import {
   arrayOf,
   bool,
@@ -45,6 +46,7 @@ export const MetadataRecordType = {
   LOGIN_KEYS: 19,
   LOGOUTS: 20,
   REVOCATIONS: 21,
+  GAPS: 22,
 } as const
 
 export const TopicMetadataKey = message('TopicMetadataKey', {
@@ -411,6 +413,13 @@ export const TierMetadataValue = message('TierMetadataValue', {
     largestTimestamp: int64,
     retainedFromMs: int64,
   },
+})
+
+/** The gaps in the offsets of a partition. The key is `PartitionMetadataKey`. */
+export const GapsMetadataValue = message('GapsMetadataValue', {
+  versions: [0, 0],
+  flexibleSince: 0,
+  fields: { gaps: arrayOf(gapFields) },
 })
 
 /** Objects of a topic that must leave the bucket. The key is `TopicMetadataKey`. */

@@ -12,13 +12,17 @@
  * - v10: timeout
  * - v11: −6 means the earliest offset that is not in tiered storage yet
  */
+
+import { gapFields } from '../offset-gaps.ts'
 import {
   api,
   arrayOf,
+  bool,
   int8,
   int16,
   int32,
   int64,
+  OWN_TAGS,
   type RequestOf,
   type ResponseOf,
   string,
@@ -39,6 +43,8 @@ export const ListOffsets = api(2, 'ListOffsets', {
       }),
     }),
     timeoutMs: int32.since(10).default(0),
+    /** Asks for the two tagged fields of the response. Some clients cannot skip unknown ones. */
+    includeGaps: bool.since(6).tagged(OWN_TAGS),
   },
   response: {
     throttleTimeMs: int32.since(2).default(0),
@@ -50,6 +56,9 @@ export const ListOffsets = api(2, 'ListOffsets', {
         timestamp: int64.default(-1),
         offset: int64.default(-1),
         leaderEpoch: int32.since(4).default(-1),
+        gaps: arrayOf(gapFields).since(6).tagged(OWN_TAGS),
+        /** Whether consumers wait at the end for the records that `remote adopt` brings back. */
+        isHeld: bool.since(6).tagged(OWN_TAGS + 1),
       }),
     }),
   },

@@ -61,8 +61,9 @@ export function* checkedBlocks(piece: Buffer, { blocks }: PieceIndex, file: stri
 }
 
 /**
- * Prepares aborted transactions for a list that also covers the offsets below `from`, whose pieces do not list
- * them. Each then begins among `batches`, which follow these offsets, or is left out if it has no records there.
+ * Prepares aborted transactions for a list that also covers the offsets below `from`, whose pieces do not
+ * list them. Each then begins among `batches`, which follow these offsets, or is left out if it has no
+ * records there.
  *
  * A restore aborts a transaction that was open in its backup. The adopted pieces lie between its first offset
  * and that marker, and may have any number of transactions that the same producer has committed.

@@ -2,9 +2,10 @@
 import { partitionsOf } from '../../../client/cluster-view.ts'
 import { type DescribedGroup, offsetsOfGroup, wholeTopics } from '../../../client/groups.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
-import { findOffsets, Place } from '../../../client/offsets.ts'
+import { findEnds, findOffsets, Place } from '../../../client/offsets.ts'
 import { keyOf, type TopicPartition } from '../../../client/topic-partition.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
+import { type Gap, offsetsBetween } from '../../../protocol/offset-gaps.ts'
 import type { ClusterOptions } from '../../connect/cluster-options.ts'
 import { requireGroup } from '../../group-names.ts'
 import { printResult } from '../../output/results.ts'
@@ -60,19 +61,19 @@ async function describe(client: KafkaClient, name: string): Promise<Description>
   )
   const assigned = group.members.flatMap(member => member.assigned)
   const all = await wholeTopics(client, [...committed, ...assigned])
-  const starts = await offsetsOf(client, all, Place.START)
-  const ends = await offsetsOf(client, all, Place.END)
+  const starts = await startsOf(client, all)
+  const ends = (await findEnds(client, all)).map(end => (end instanceof KafkaError ? undefined : end))
   const partitions = all.map(({ topic, partition }, at) => {
     const key = keyOf({ topic, partition })
     const { offset = null, lag = -1 } = offsets.get(key) ?? {}
-    const [start, end, owner] = [starts[at]!, ends[at]!, owners.get(key)]
+    const [start, end, owner] = [starts[at]!, ends[at]?.offset ?? null, owners.get(key)]
     return {
       topic,
       partition,
       committed: offset,
       start,
       end,
-      lag: lag >= 0 ? lag : lagOf(offset, start, end),
+      lag: lag >= 0 ? lag : lagOf(offset, start, end, ends[at]?.gaps),
       memberId: owner?.memberId ?? null,
       clientId: owner?.clientId ?? null,
       host: owner?.host ?? null,
@@ -88,16 +89,21 @@ async function describe(client: KafkaClient, name: string): Promise<Description>
 
 /**
  * Returns the lag of a group in a partition: the number of offsets from the committed offset to the log end.
- * Without a committed offset, all records count. Offsets of deleted records do not count. Returns null if the
+ * Without a committed offset, all records count. Deleted records and gaps do not count. Returns null if the
  * log end is unknown.
  */
-function lagOf(offset: number | null, start: number | null, end: number | null): number | null {
+function lagOf(
+  offset: number | null,
+  start: number | null,
+  end: number | null,
+  gaps?: readonly Gap[],
+): number | null {
   if (end === null) return null
-  return Math.max(0, end - Math.max(offset ?? 0, start ?? 0))
+  return offsetsBetween(Math.max(offset ?? 0, start ?? 0), end, gaps)
 }
 
-async function offsetsOf(client: KafkaClient, partitions: readonly TopicPartition[], timestamp: number) {
-  const questions = partitions.map(({ topic, partition }) => ({ topic, partition, timestamp }))
+async function startsOf(client: KafkaClient, partitions: readonly TopicPartition[]) {
+  const questions = partitions.map(({ topic, partition }) => ({ topic, partition, timestamp: Place.START }))
   const outcomes = await findOffsets(client, questions)
   return outcomes.map(outcome => (outcome instanceof KafkaError ? null : outcome))
 }

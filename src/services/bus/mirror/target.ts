@@ -14,7 +14,7 @@ import { describeConfigs } from '../../../client/admin/configs.ts'
 import { fetchStableMetadata } from '../../../client/group-offsets.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { partitionOfKey } from '../../../client/murmur2.ts'
-import { Place, requireOffsets } from '../../../client/offsets.ts'
+import { readBounds } from '../../../client/offsets.ts'
 import { Reader } from '../../../client/reader.ts'
 import { TransactionalProducer } from '../../../client/records/transactional-producer.ts'
 import { requireNamedTopic } from '../../../client/share/share-start.ts'
@@ -118,10 +118,15 @@ export class Target {
   async read(): Promise<Reader> {
     const { topic } = this.#mirror
     const all = this.#client.view.topics.get(topic)!.partitions.map((_, partition) => ({ topic, partition }))
-    const starts = await requireOffsets(this.#client, all, Place.START)
     // The last stable offset may be before committed records, if another producer has an open transaction.
-    const ends = await requireOffsets(this.#client, all, Place.END)
-    const positions = all.map((one, index) => ({ ...one, offset: starts[index]!, endOffset: ends[index]! }))
+    const bounds = await readBounds(this.#client, all)
+    // Keys that return later would get no tombstone.
+    if (bounds.some(({ isHeld }) => isHeld))
+      throw new KafkaError(
+        'OFFSET_NOT_AVAILABLE',
+        `${topic} may have newer records in the bucket; see loggerhead remote adopt`,
+      )
+    const positions = bounds.map(one => ({ ...one, offset: one.start, endOffset: one.end }))
     return new Reader(this.#client, positions, {
       isolation: 'read-committed',
       maxBytes: BATCH_BYTES,

@@ -7,6 +7,8 @@
  * Invariant: each event before the position has reached the sink, the dead letters, or `__push_state`. Only
  * the position is stored, so the next owner sends the finished events after it again.
  */
+
+import { type Gap, offsetsBetween } from '../../../protocol/offset-gaps.ts'
 import type { BatchRecord } from '../../../protocol/record.ts'
 import type { RecordPlace } from '../events/cloud-event.ts'
 
@@ -19,6 +21,8 @@ export interface Cursor extends RecordPlace {
   next: number
   /** Where a replay or a redrive ends. For live events, the end of the partition as last seen. */
   end: number
+  /** The gaps of the partition as last seen. */
+  gaps?: readonly Gap[] | undefined
   /** In the order of their offsets. */
   readonly open: Set<Task>
 }
@@ -75,7 +79,10 @@ export function positionOf(cursor: Cursor): number {
 
 /** Returns the number of offsets that are not finished. */
 export function remainingOf(cursors: readonly Cursor[]): number {
-  return cursors.reduce((sum, { open, next, end }) => sum + open.size + Math.max(0, end - next), 0)
+  return cursors.reduce(
+    (sum, { open, next, end, gaps }) => sum + open.size + offsetsBetween(next, end, gaps),
+    0,
+  )
 }
 
 export function firstOf<Item>(items: { values(): Iterator<Item, undefined> }): Item | undefined {

@@ -92,7 +92,7 @@ export class Feed {
     const byKey = new Map(cursors.map(cursor => [keyOf(cursor), cursor]))
     await client.refresh([...new Set(cursors.map(({ topic }) => topic))])
     let hasMoved = false
-    for (const { start, end, ...partition } of await readBounds(
+    for (const { start, end, gaps, ...partition } of await readBounds(
       client,
       cursors,
       'read-committed',
@@ -101,6 +101,7 @@ export class Feed {
       const cursor = byKey.get(keyOf(partition))!
       if (this.#host.findTopic(cursor.topic)?.topicId !== cursor.topicId) continue
       const before = cursor.next
+      cursor.gaps = gaps
       if (this.#beyondEnd.delete(cursor) && cursor.next > end) [cursor.next, cursor.end] = [end, end]
       if (cursor.source === 'live') cursor.end = Math.max(cursor.end, end)
       if (cursor.next < start) this.#target.skip(cursor, start)

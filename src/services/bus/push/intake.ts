@@ -6,6 +6,7 @@
  * it is counted as lost.
  */
 import type { KafkaClient } from '../../../client/kafka-client.ts'
+import { offsetsBetween } from '../../../protocol/offset-gaps.ts'
 import { type BatchRecord, copyOfRecord } from '../../../protocol/record.ts'
 import type { Principal } from '../../../security/authorizer.ts'
 import type { Bus } from '../core/context.ts'
@@ -139,7 +140,7 @@ export class Intake implements FeedTarget {
   }
 
   skip(cursor: Cursor, start: number): void {
-    if (cursor.source === 'live') this.#lose(cursor, start - cursor.next)
+    if (cursor.source === 'live') this.#lose(cursor, offsetsBetween(cursor.next, start, cursor.gaps))
     cursor.next = start
     this.#subscriber.proceed()
   }

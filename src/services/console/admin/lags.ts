@@ -9,6 +9,7 @@ import { forEachConcurrently } from '../../../base/semaphore.ts'
 import type { GroupOffsets } from '../../../broker/insight/group-lists.ts'
 import type { ViewOutput } from '../../../broker/insight/insight.ts'
 import { keyOf, type TopicPartition } from '../../../client/topic-partition.ts'
+import { offsetsBetween } from '../../../protocol/offset-gaps.ts'
 import type { Host } from '../route.ts'
 import { brokersOf, byName, Cached, forEachInTurns, gather } from './gather.ts'
 
@@ -52,7 +53,7 @@ export function lagsOf({ topic, positions }: GroupOffsets['topics'][number], ran
   return positions.map(([partition, offset, shareLag]) => {
     const range = ranges.get(keyOf({ topic, partition }))
     // Records that are deleted do not count.
-    const unread = range ? Math.max(0, range.end - Math.max(offset ?? 0, range.start)) : null
+    const unread = range ? offsetsBetween(Math.max(offset ?? 0, range.start), range.end, range.gaps) : null
     const lag = shareLag === undefined ? unread : shareLag
     return { topic, partition, offset, end: range?.end ?? null, lag, lagMs: lag === 0 ? 0 : null }
   })

@@ -10,6 +10,7 @@ import { type OffsetPlace, offsetsAt, readBounds } from '../../../client/offsets
 import { alterShareOffsets } from '../../../client/share/share-offsets.ts'
 import { keyOf } from '../../../client/topic-partition.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
+import { shiftOffset } from '../../../protocol/offset-gaps.ts'
 import { Operation } from '../../../security/acl.ts'
 import { natural, partitionNumber } from '../../api/input.ts'
 import { onGroup, onTopic } from '../../api/rights.ts'
@@ -60,7 +61,8 @@ export const resetRoutes = {
       const offsets = new Map(committed.map(one => [keyOf(one), one.offset]))
       const moves = bounds.map((one, at) => {
         const before = offsets.get(keyOf(one)) ?? null
-        const target = to === 'shift' ? Math.max(before ?? 0, one.start) + by : places[at]!
+        const target =
+          to === 'shift' ? shiftOffset(Math.max(before ?? 0, one.start), by, one.gaps) : places[at]!
         // Consumers ignore an offset outside the partition, and begin where `auto.offset.reset` says.
         return { ...one, before, offset: Math.min(Math.max(target, one.start), one.end) }
       })

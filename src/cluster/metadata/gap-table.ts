@@ -1,0 +1,51 @@
+/**
+ * The part of the metadata that lists the gaps in the offsets of partitions (`protocol/offset-gaps`), and its
+ * records. A coordinator needs them, although it may have no replica. `partitions/gap-recorder` adds them.
+ */
+import { decode, encode } from '../../protocol/codec.ts'
+import {
+  GapsMetadataValue,
+  MetadataRecordType,
+  PartitionMetadataKey,
+} from '../../protocol/internal/cluster-metadata.ts'
+import { type Gap, NO_GAPS } from '../../protocol/offset-gaps.ts'
+import { type KeyedBytes, tagged } from './record-bytes.ts'
+
+export type GapsChange = { type: 'gaps'; topicId: string; index: number; value: readonly Gap[] | null }
+
+export class GapTable {
+  readonly #byTopic = new Map<string, Map<number, readonly Gap[]>>()
+
+  of(topicId: string, index: number): readonly Gap[] {
+    return this.#byTopic.get(topicId)?.get(index) ?? NO_GAPS
+  }
+
+  /** Returns the end of a partition's last gap, or 0. */
+  endOf(topicId: string, index: number): number {
+    return this.of(topicId, index).at(-1)?.end ?? 0
+  }
+
+  /** Returns the changes that go with the deletion of a topic. */
+  deletionsOf(topicId: string): GapsChange[] {
+    const indexes = this.#byTopic.get(topicId)?.keys() ?? []
+    return Array.from(indexes, index => ({ type: 'gaps', topicId, index, value: null }))
+  }
+
+  replay({ topicId, index, value }: GapsChange): void {
+    const partitions = this.#byTopic.get(topicId) ?? new Map<number, readonly Gap[]>()
+    if (value) partitions.set(index, value)
+    else partitions.delete(index)
+    if (partitions.size > 0) this.#byTopic.set(topicId, partitions)
+    else this.#byTopic.delete(topicId)
+  }
+}
+
+export function encodeGaps({ topicId, index: partitionIndex, value: gaps }: GapsChange): KeyedBytes {
+  const key = tagged(MetadataRecordType.GAPS, encode(PartitionMetadataKey, 0, { topicId, partitionIndex }))
+  return { key, value: gaps && tagged(0, encode(GapsMetadataValue, 0, { gaps })) }
+}
+
+export function decodeGaps(key: Buffer, value: Buffer | undefined): GapsChange {
+  const { topicId, partitionIndex: index } = decode(PartitionMetadataKey, 0, key)
+  return { type: 'gaps', topicId, index, value: value ? decode(GapsMetadataValue, 0, value).gaps : null }
+}

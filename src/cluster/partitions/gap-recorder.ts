@@ -1,0 +1,130 @@
+/**
+ * Lets leaders enter the jumps of their offsets in the metadata, so that no broker counts them as lag.
+ *
+ * Invariants:
+ * - A gap has only offsets at which a read has found no record. The log is the only source, so any later
+ *   leader can do what an earlier one has left undone.
+ * - No record is appended inside a recorded gap, even if the log has gone back; see `Partition.offsetFloor`.
+ * - Only an adoption can fill a gap. A jump at which consumers wait for one (`PartitionTier.heldAt`) is not
+ *   recorded here, and the controller refuses a gap that was measured before one.
+ */
+import type { Clock, Timer } from '../../base/clock.ts'
+import { forEachConcurrently } from '../../base/semaphore.ts'
+import { KafkaError } from '../../protocol/errors.ts'
+import { type Gap, pastGap } from '../../protocol/offset-gaps.ts'
+import { isControl, lastOffsetOf } from '../../protocol/record-batch.ts'
+import type { LogSlice } from '../../storage/log/log-reader.ts'
+import { FeatureLevel } from '../metadata/feature-level.ts'
+import type { Metadata } from '../metadata/metadata.ts'
+import { findJumps, JUMP_OFFSETS_MIN } from './offset-jump.ts'
+import { IsolationLevel, type Partition } from './partition.ts'
+import type { TierRecords } from './tier-records.ts'
+
+const RETRY_MS = 1_000
+/** Their gaps share a call to the controller. */
+const PARTITIONS_AT_ONCE = 64
+/** The number of markers before a jump that become part of its gap. Each costs a read. */
+const MARKERS_MAX = 100
+
+export class GapRecorder {
+  readonly #metadata: Metadata
+  readonly #records: TierRecords
+  readonly #clock: Clock
+  readonly #due = new Set<Partition>()
+  /** Set from the planning of a pass to its end. */
+  #timer: Timer | undefined
+  #isOpen = false
+
+  constructor(metadata: Metadata, records: TierRecords, clock: Clock) {
+    this.#metadata = metadata
+    this.#records = records
+    this.#clock = clock
+  }
+
+  /** Called when the broker has joined. Before that, it may not know that its cluster is a copy. */
+  start(): void {
+    this.#isOpen = true
+    this.#schedule(0)
+  }
+
+  close(): void {
+    this.#isOpen = false
+    this.#timer?.cancel()
+  }
+
+  /** Records the gaps of a partition soon, if it has new ones. */
+  note(partition: Partition): void {
+    if (this.#jumpsOf(partition).length === 0) return
+    this.#due.add(partition)
+    this.#schedule(0)
+  }
+
+  /** Records the gaps of a partition now, and so lets waiting consumers pass. After a failure, try again. */
+  async record(partition: Partition): Promise<void> {
+    const { topicId, index, log } = partition
+    const record = this.#records.find(topicId, index)
+    for (const origin of this.#jumpsOf(partition)) {
+      await log.whenCommitted(log.endOffset)
+      const gap = await measureGap(partition, origin)
+      if (!gap) continue
+      await this.#records.propose({ topicId, index, baseVersion: record.version, record, gaps: [gap] })
+      if (pastGap(this.#metadata.gaps.of(topicId, index), origin) === origin)
+        throw new KafkaError('NOT_LEADER_OR_FOLLOWER', 'the partition has changed meanwhile')
+      log.onAdvance()
+    }
+  }
+
+  #jumpsOf({ topicId, index, replica, log, tier, rules }: Partition): number[] {
+    if (!replica.isServing || !log.isUsable || rules.isInternal || tier?.isReadOnly) return []
+    if (this.#metadata.featureLevel < FeatureLevel.CERTIFICATES) return []
+    return findJumps(log, this.#metadata.gaps.of(topicId, index), tier?.localStart ?? log.startOffset)
+  }
+
+  #schedule(delayMs: number): void {
+    if (this.#isOpen && this.#due.size > 0)
+      this.#timer ??= this.#clock.after(delayMs, () => void this.#pass(), 'record-gaps')
+  }
+
+  async #pass(): Promise<void> {
+    const again: Partition[] = []
+    while (this.#isOpen && this.#due.size > 0) {
+      const due = [...this.#due]
+      this.#due.clear()
+      await forEachConcurrently(PARTITIONS_AT_ONCE, due, async partition => {
+        if (partition.tier?.heldAt === undefined)
+          await this.record(partition).catch(() => again.push(partition))
+      })
+    }
+    for (const partition of again) this.#due.add(partition)
+    this.#timer = undefined
+    this.#schedule(RETRY_MS)
+  }
+}
+
+/**
+ * Returns the offsets around `origin` that have only control batches, if they are as many as a jump skips.
+ */
+async function measureGap(partition: Partition, origin: number): Promise<Gap | undefined> {
+  const { log } = partition
+  let [start, end] = [origin, origin]
+  for (let next: number | undefined = origin; next !== undefined; ) {
+    end = next
+    next = endOfControlBatch(await log.read(end, 1, log.committedEnd, true))
+  }
+  if (end - origin < JUMP_OFFSETS_MIN) return undefined
+  // Most clients commit the offset after their last record, which is before the marker of its transaction.
+  for (const lowest = Math.max(partition.logStartOffset, origin - MARKERS_MAX); start > lowest; start--) {
+    const slice = await partition
+      .read(start - 1, 1, IsolationLevel.READ_UNCOMMITTED, true)
+      .catch(() => undefined)
+    if (!slice || endOfControlBatch(slice) === undefined) break
+  }
+  return { start, end }
+}
+
+/** Returns the end of the first batch of a slice, if it is a control batch. Releases the slice. */
+function endOfControlBatch({ parts: [first], refs }: LogSlice): number | undefined {
+  const end = first && isControl(first, 0) ? lastOffsetOf(first, 0) + 1 : undefined
+  for (const ref of refs) ref.release()
+  return end
+}
