@@ -92,6 +92,18 @@ export const tierMutants: readonly Mutant[] = [
     instead: 'config.value(REMOTE_READ_ONLY)',
   },
   {
+    breaks: 'a deleted topic leaves the bucket without its delay',
+    file: 'src/cluster/tier/purges.ts',
+    text: 'waitedMs < settings.deleteDelayMs',
+    instead: 'false',
+  },
+  {
+    breaks: 'a consumer gets the records that a clone has merged into a piece',
+    file: 'src/cluster/tier/bucket-reader.ts',
+    text: 'this.#limitOf(tier, wanted.limit)',
+    instead: 'wanted.limit',
+  },
+  {
     breaks: 'an adoption drops the records of a copy without a word',
     file: 'src/cluster/tier/adoption.ts',
     text: 'losses.length > 0 && !isForced',

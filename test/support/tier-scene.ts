@@ -3,6 +3,8 @@
  * record is only in the bucket after a few seconds.
  */
 import type { Logger } from '../../src/base/logger.ts'
+import type { MemoryDisk } from '../../src/base/memory/memory-disk.ts'
+import { adoptBucket } from '../../src/client/admin/adoption.ts'
 import { Reader, type ReaderOptions } from '../../src/client/reader.ts'
 import type { Cluster } from '../../src/cluster/cluster.ts'
 import { ConfigResource } from '../../src/cluster/metadata/metadata.ts'
@@ -10,6 +12,7 @@ import type { Partition } from '../../src/cluster/partitions/partition.ts'
 import { errorName, KafkaError } from '../../src/protocol/errors.ts'
 import { CreateTopics } from '../../src/protocol/messages/create-topics.ts'
 import { IncrementalAlterConfigs } from '../../src/protocol/messages/incremental-alter-configs.ts'
+import { buildBatch } from '../../src/protocol/record.ts'
 import type { Services } from '../../src/services/catalogue.ts'
 import { Archive, ArchiveCache } from '../../src/storage/remote/archive.ts'
 import type { Manifest } from '../../src/storage/remote/manifest.ts'
@@ -79,6 +82,38 @@ export class TierScene {
   /** Writes one record without a key for each value. */
   produce(topic: string, values: readonly (string | Buffer)[], partition = 0): Promise<void> {
     return this.cluster.produce(topic, values, partition)
+  }
+
+  /** Makes each value a piece that has left the disk. Its key is its first letter. */
+  async upload(topic: string, ...values: string[]): Promise<void> {
+    for (const value of values) {
+      await this.cluster.until(() => this.replicas(topic).some(({ replica }) => replica.isServing))
+      const batch = buildBatch([{ key: value[0]!, value, timestamp: this.cluster.client.clock.wall() }])
+      await (await this.leader(topic).append(batch, null)).done
+      await this.untilRemote(topic)
+    }
+  }
+
+  /** Runs `loggerhead remote adopt`, and returns its sentence for each partition. */
+  async adopt(options?: Parameters<typeof adoptBucket>[1]): Promise<string[]> {
+    const adopted = await adoptBucket(this.cluster.client, options)
+    return adopted.map(({ outcome }) => (outcome instanceof Error ? `refused: ${outcome.message}` : outcome))
+  }
+
+  /** Returns an image of the first broker's disk. Nothing in it shows that it is a copy. */
+  cloneDisk(): MemoryDisk {
+    return this.cluster.hosts.get(1)!.disk.afterCrash()
+  }
+
+  /** Kills the first broker, and starts it on another disk. Returns the disk that it had. */
+  async swapDisk(disk: MemoryDisk): Promise<MemoryDisk> {
+    const host = this.cluster.hosts.get(1)!
+    host.kill()
+    const before = host.disk
+    host.disk = disk
+    await this.cluster.start(1)
+    await this.cluster.until(() => [...this.nodeOf(1).partitions].every(({ replica }) => replica.isServing))
+    return before
   }
 
   /** Returns the values from an offset to the present end. The default is the start. */

@@ -60,7 +60,7 @@ export function isMissing(error: unknown): boolean {
 }
 
 /** The largest page that S3 returns. */
-const PAGE_OBJECTS = 1_000
+export const PAGE_OBJECTS = 1_000
 
 /** Yields all objects whose names begin with `prefix`, one page at a time. */
 export async function* listPages(store: ObjectStore, prefix: string): AsyncGenerator<ListedObject[]> {

@@ -6,8 +6,8 @@
  * best copy then goes on alone, and may lack acknowledged records. If a majority can be reached, it elects a
  * leader that has all of them. Type 100 is our own: it also begins a partition again that has no copy left.
  *
- * Types 101 and 102 are our own too. The leader of a tiered partition takes over from the leader in another
- * cluster that has last written to the bucket (`cluster/tier/adoption`). With 102, records may be lost.
+ * Types 101 to 104 are our own too. The leader of a tiered partition takes over from the leader in another
+ * cluster that has last written to the bucket (`cluster/tier/adoption`).
  *
  * If a client requests an election for all partitions (null), the response omits those that need none, as in
  * Kafka.
@@ -16,6 +16,7 @@
 import { forEachConcurrently } from '../../base/semaphore.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { nodesOf, type TopicImage } from '../../cluster/metadata/metadata.ts'
+import type { AdoptionOptions } from '../../cluster/tier/adoption.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import { ElectLeaders } from '../../protocol/messages/elect-leaders.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
@@ -27,8 +28,12 @@ import { type WireError, wireErrorOf } from '../requests/wire-error.ts'
 const PREFERRED = 0
 const UNCLEAN = 1
 const UNCLEAN_OR_EMPTY = 100
-const ADOPT = 101
-const ADOPT_BY_FORCE = 102
+const ADOPTIONS: Readonly<Record<number, AdoptionOptions>> = {
+  101: { isForced: false, discards: false },
+  102: { isForced: true, discards: false },
+  103: { isForced: false, discards: true },
+  104: { isForced: true, discards: true },
+}
 const CONCURRENT_ADOPTIONS = 16
 
 export const electLeaders = handler(ElectLeaders, {
@@ -38,8 +43,8 @@ export const electLeaders = handler(ElectLeaders, {
   isForController: ({ electionType }) => electionType === UNCLEAN || electionType === UNCLEAN_OR_EMPTY,
   async handle({ electionType, topicPartitions }, context) {
     const { broker } = context
-    if (electionType === ADOPT || electionType === ADOPT_BY_FORCE)
-      return adoptAll(topicPartitions ?? [], electionType === ADOPT_BY_FORCE, broker)
+    const adoption = ADOPTIONS[electionType]
+    if (adoption) return adoptAll(topicPartitions ?? [], adoption, broker)
     if (![PREFERRED, UNCLEAN, UNCLEAN_OR_EMPTY].includes(electionType)) {
       const errorMessage = `Unknown election type ${electionType}`
       const refusal = { errorCode: ErrorCode.INVALID_REQUEST, errorMessage }
@@ -92,14 +97,14 @@ async function findDue(type: number, { cluster, turnBudget }: BrokerContext): Pr
   return topics
 }
 
-async function adoptAll(topics: Topics, isForced: boolean, broker: BrokerContext) {
+async function adoptAll(topics: Topics, options: AdoptionOptions, broker: BrokerContext) {
   const results: WireError[] = []
   const wanted = topics.flatMap(({ topic, partitions }) => partitions.map(index => ({ topic, index })))
   await forEachConcurrently(CONCURRENT_ADOPTIONS, wanted.entries(), async ([at, { topic, index }]) => {
     try {
       const partition = broker.cluster.partitions.require(topic, index)
       partition.replica.requireServing()
-      const errorMessage = (await broker.remote?.tiers.adopt(partition, isForced)) ?? null
+      const errorMessage = (await broker.remote?.tiers.adopt(partition, options)) ?? null
       results[at] = { errorCode: ErrorCode.NONE, errorMessage }
     } catch (error) {
       const failure =

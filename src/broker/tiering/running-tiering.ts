@@ -8,6 +8,7 @@ import { MOUNT_SOURCE, REMOTE_READ_ONLY } from '../../cluster/metadata/tier-tabl
 import { BucketReader } from '../../cluster/tier/bucket-reader.ts'
 import { Tiers } from '../../cluster/tier/tiers.ts'
 import { UploadQuota } from '../../cluster/tier/upload-quota.ts'
+import { DeleteDelay } from '../../storage/remote/delete-delay.ts'
 import { PieceCache } from '../../storage/remote/piece-cache.ts'
 import type { BrokerContext } from '../context.ts'
 import type { HealthCheck } from '../metrics/health.ts'
@@ -74,7 +75,6 @@ export class RunningTiering {
       cache,
       clock,
       logger,
-      isReadOnly,
       archiveOf: one => this.tiers.archiveOf(one),
     })
     cluster.tierRecords.reader = this.reader
@@ -84,6 +84,7 @@ export class RunningTiering {
       broker: context,
       leaders: new Leaders(cluster, serveOwn),
       writableStore,
+      delay: new DeleteDelay(clock, () => settings.deleteDelayMs),
     })
   }
 

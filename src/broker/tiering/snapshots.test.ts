@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { TierScene } from '../../../test/support/tier-scene.ts'
+import { listSnapshots } from '../../storage/remote/cluster-snapshot.ts'
 
 const settings = { 'loggerhead.remote.snapshot.interval.ms': 2_000 }
 
@@ -22,6 +23,21 @@ test('health names snapshots that keep failing, but not a single failure', () =>
       bucket.fault = undefined
       await cluster.pause(2_000)
       expect(scene.problemOf()).toBeUndefined()
+    },
+    { settings },
+  ))
+
+test('a snapshot that is no longer among the last six waits for the delete delay', () =>
+  TierScene.play(
+    async scene => {
+      const count = async () => (await listSnapshots(scene.bucket.open({ prefix: 'history' }))).length
+      for (let topic = 0; topic < 7; topic++) {
+        await scene.createTopic(`topic-${topic}`, { 'remote.storage.enable': false })
+        await scene.cluster.pause(2_500)
+      }
+      expect(await count()).toBe(7)
+      await scene.cluster.pause(6_000)
+      expect(await count()).toBe(6)
     },
     { settings },
   ))

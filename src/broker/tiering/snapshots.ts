@@ -3,7 +3,8 @@
  *
  * Invariants:
  * - A snapshot that equals the one before is not written, nor is the first one of an empty cluster.
- * - Older snapshots go only after a newer one is complete, and only if they have this cluster's UUID.
+ * - Older snapshots go one delete delay after newer ones have replaced them, and only if they have this
+ *   cluster's UUID.
  */
 import type { Timer } from '../../base/clock.ts'
 import type { ObjectStore } from '../../base/objects/object-store.ts'
@@ -16,11 +17,13 @@ import {
   snapshotFolder,
   snapshotName,
 } from '../../storage/remote/cluster-snapshot.ts'
+import type { DeleteDelay } from '../../storage/remote/delete-delay.ts'
 import type { BrokerContext } from '../context.ts'
 import type { Leaders } from '../requests/broker-request.ts'
 import { takeSnapshot } from './take-snapshot.ts'
 
 const SNAPSHOTS_KEPT = 6
+const KV_SNAPSHOTS_KEPT = 2
 const KV_PART_BYTES = 8 << 20
 /** Time before the first snapshot, and after a failure. A new controller also notices its duty within it. */
 const CHECK_MS = 30_000
@@ -32,6 +35,7 @@ export interface SnapshotsOptions {
   readonly leaders: Leaders
   /** Returns the store, or undefined while this cluster must not write to it. */
   readonly writableStore: () => ObjectStore | undefined
+  readonly delay: DeleteDelay
 }
 
 export class Snapshots {
@@ -78,6 +82,8 @@ export class Snapshots {
       const store = this.#options.writableStore()
       if (!store || cluster.clusterUuid === undefined) return
       await this.#writeCluster(store)
+      // This comes first, so that the parts of attempts that keep failing do not pile up.
+      await this.#prune(store)
       await this.#writeKv(store)
       this.#dueAt = beganAt + intervalMs
       this.#failed = undefined
@@ -100,7 +106,21 @@ export class Snapshots {
     const file = await encodeSnapshot(snapshot, broker.turnBudget)
     if (own[0] && file.equals(await store.get(own[0].name))) return
     await store.put(this.#nameAfter(own), [file])
-    for (const { name } of own.slice(SNAPSHOTS_KEPT - 1)) await store.delete(name)
+  }
+
+  async #prune(store: ObjectStore): Promise<void> {
+    const { delay } = this.#options
+    const own = await this.#listOwn(store, 'cluster', 'kv', 'kv part')
+    const ofKind = (kind: SnapshotObject['kind']) => own.filter(one => one.kind === kind)
+    const keptTimes = ofKind('kv')
+      .slice(0, KV_SNAPSHOTS_KEPT)
+      .map(({ timeMs }) => timeMs)
+    const old = [
+      ...ofKind('cluster').slice(SNAPSHOTS_KEPT),
+      ...[...ofKind('kv'), ...ofKind('kv part')].filter(({ timeMs }) => !keptTimes.includes(timeMs)),
+    ]
+    delay.track(old)
+    for (const { name } of old) if (delay.isOver(name)) await store.delete(name)
   }
 
   async #writeKv(store: ObjectStore): Promise<void> {
@@ -112,9 +132,6 @@ export class Snapshots {
     if (revision === this.#kvRevision) return
     const own = await this.#listOwn(store, 'kv', 'kv part')
     const name = `${this.#nameAfter(own)}.kv`
-    const last = own.find(({ kind }) => kind === 'kv')
-    // This comes first, so that the parts of attempts that keep failing do not pile up.
-    for (const old of own) if (old.timeMs !== last?.timeMs) await store.delete(old.name)
     const { sendSnapshot } = await import('../../kv/backup/store-moment.ts')
     let [blobs, bytes, parts] = [[] as Buffer[], 0, 0]
     const putPart = async () => {

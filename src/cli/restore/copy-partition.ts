@@ -7,7 +7,7 @@
  * - The source is only read.
  * - The mark comes last. A second run skips a partition that has one, and the objects that are there.
  */
-import type { Clock } from '../../base/clock.ts'
+import { type Clock, TurnBudget } from '../../base/clock.ts'
 import { crc32c } from '../../base/crc32c.ts'
 import { CorruptionError } from '../../base/disk.ts'
 import type { Random } from '../../base/random.ts'
@@ -20,6 +20,7 @@ import { Draft, type Origin } from '../../storage/remote/draft.ts'
 import { formatPage, type Manifest, type Page, type Piece, spansOf } from '../../storage/remote/manifest.ts'
 import { indexName, newObjectId, pageName, pieceName, versionOfId } from '../../storage/remote/names.ts'
 import { checkedBlocks, PieceBuilder, parseIndex } from '../../storage/remote/piece.ts'
+import { type Undeleted, undelete } from '../../storage/remote/undelete.ts'
 import { isDamage } from './plan.ts'
 
 export const PIECES_AT_ONCE = 4
@@ -30,6 +31,9 @@ export interface PartitionCopy {
   readonly manifestId: string
   readonly origin: Origin
   readonly skipsDamage: boolean
+  readonly undeletes: boolean
+  /** Whether a newer manifest may take the place of one whose objects are gone. */
+  readonly followsSource: boolean
   readonly world: { readonly clock: Clock; readonly random: Random }
   /** Limits the pieces that all copies have in memory. */
   readonly slots: Semaphore
@@ -44,20 +48,29 @@ export interface Damage {
 /** Returns the new manifest. It is undefined if there is damage, unless `skipsDamage`. */
 export async function copyPartition(
   copy: PartitionCopy,
-): Promise<{ manifest?: Manifest; damages: Damage[] }> {
+): Promise<{ manifest?: Manifest; damages: Damage[]; gaps?: Undeleted['gaps'] }> {
   const { from, to, world } = copy
   const finished = await newestManifest(to)
   if (finished) {
     for (const { bytes } of spansOf(finished)) await copy.onCopied(bytes)
     return { manifest: finished, damages: [] }
   }
-  const present = new Set((await Array.fromAsync(to.names())).flat())
   let base = await from
     .manifest(copy.manifestId)
-    .catch(async error => (isDamage(error) && (await newestManifest(from))) || Promise.reject(error))
+    .catch(
+      async error =>
+        (isDamage(error) && copy.followsSource && (await newestManifest(from))) || Promise.reject(error),
+    )
+  const draftOn = (manifest?: Manifest) =>
+    new Draft(to, manifest, newObjectId(versionOfId(base.id) + 1, world.random), () => world.clock.wall())
+  const undeleted = copy.undeletes
+    ? await undelete(from, base, { draft: draftOn(), turns: new TurnBudget(world.clock) })
+    : undefined
+  if (undeleted) base = { ...undeleted.manifest, id: base.id }
+  const present = new Set((await Array.fromAsync(to.names())).flat())
   let damages = await copySpans(copy, base, present)
   // A source that is still alive deletes the objects that its newer manifests no longer name.
-  while (damages.length > 0) {
+  while (damages.length > 0 && copy.followsSource) {
     const newest = await newestManifest(from).catch(error => (isDamage(error) ? base : Promise.reject(error)))
     if (!newest || newest.id === base.id) break
     const before = new Set(damages.map(({ error }) => error.message))
@@ -66,12 +79,11 @@ export async function copyPartition(
     if (damages.every(({ error }) => before.has(error.message))) break
   }
   if (damages.length > 0 && !copy.skipsDamage) return { damages }
-  const id = newObjectId(versionOfId(base.id) + 1, world.random)
-  const draft = new Draft(to, { ...base, dropped: [] }, id, () => world.clock.wall())
+  const draft = draftOn({ ...base, dropped: [] })
   for (const { span } of damages) await draft.replace([await draft.put(gapOf(span, base), [])])
   const manifest = await draft.write(copy.origin)
-  await to.putMark(id)
-  return { manifest, damages }
+  await to.putMark(manifest.id)
+  return { manifest, damages, gaps: undeleted?.gaps ?? [] }
 }
 
 /** Copies the objects of a manifest whose names are not `present`, and adds their names. */

@@ -5,7 +5,7 @@
  * name. Where it is not clear which is meant, the user must choose. Planning changes nothing.
  */
 import { CorruptionError } from '../../base/disk.ts'
-import { isMissing, listPages, type ObjectStore } from '../../base/objects/object-store.ts'
+import { isMissing, type ObjectStore } from '../../base/objects/object-store.ts'
 import { forEachConcurrently } from '../../base/semaphore.ts'
 import { RESTORE_SOURCE } from '../../cluster/metadata/tier-table.ts'
 import { type Archive, ArchiveCache } from '../../storage/remote/archive.ts'
@@ -18,7 +18,8 @@ import {
   type SnapshotObject,
 } from '../../storage/remote/cluster-snapshot.ts'
 import { joinSpans, type Manifest, spansOf } from '../../storage/remote/manifest.ts'
-import { idOfMark, MARKS, topicPrefix } from '../../storage/remote/names.ts'
+import { listMarks } from '../../storage/remote/marks.ts'
+import { topicPrefix, versionOfId } from '../../storage/remote/names.ts'
 import { InputError } from '../failure.ts'
 import { timeText } from '../output/table.ts'
 
@@ -30,6 +31,10 @@ export interface PlanOptions {
   readonly snapshot?: string | undefined
   /** Whether records in missing or damaged objects are given up. Otherwise their topic stays unfinished. */
   readonly skipsDamage?: boolean | undefined
+  /** The name that the only topic gets. It is then a copy of the records, and its source may be in use. */
+  readonly newName?: string | undefined
+  /** Manifests and snapshots from this time on are ignored. */
+  readonly beforeMs?: number | undefined
 }
 
 /** The outcome of a restore, as sentences. Another run may solve `problems`; what is `lost` stays so. */
@@ -51,6 +56,10 @@ export interface PlannedTopic extends SavedTopic {
   readonly uploaded: readonly PlannedPartition[]
   /** The time of the newest of them. */
   readonly writtenAtMs: number
+  /** Whether the topic was deleted, or its tiering switched off, so that its objects wait for their purge. */
+  readonly isDeleted?: boolean
+  /** Its name in the store, if it gets another one. */
+  readonly oldName?: string
 }
 
 export type Snapshot = ClusterSnapshot & SnapshotObject
@@ -59,11 +68,12 @@ const REQUESTS_AT_ONCE = 8
 
 /** `ownIds` are the ids of the topics in the cluster that is being filled. */
 export async function planRestore(options: PlanOptions, ownIds: ReadonlySet<string>, report: Report) {
-  const { source, topics: words = [] } = options
+  const { source, topics: words = [], newName } = options
+  const isCopy = newName !== undefined
   const isNamed = ({ name, topicId }: Pick<StoredTopic, 'name' | 'topicId'>) =>
     words.some(word => word === topicId || topicPrefix(word, topicId) === topicPrefix(name, topicId))
   const isWanted = (topic: SavedTopic) => words.length === 0 || isNamed(topic)
-  const clusters = await findClusters(options, ownIds, report)
+  const clusters = isCopy ? [] : await findClusters(options, ownIds, report)
   const snapshot = chooseSnapshot(
     clusters.filter(one => words.length === 0 || one.topics.some(isNamed)),
     options,
@@ -75,7 +85,8 @@ export async function planRestore(options: PlanOptions, ownIds: ReadonlySet<stri
   const cache = new ArchiveCache()
   await forEachConcurrently(REQUESTS_AT_ONCE, await listTopics(source), async stored => {
     const { topicId } = stored
-    const isLeftOut = ownIds.has(topicId) || foreignIds.has(topicId) || (words.length > 0 && !isNamed(stored))
+    const isLeftOut =
+      (ownIds.has(topicId) && !isCopy) || foreignIds.has(topicId) || (words.length > 0 && !isNamed(stored))
     if (isLeftOut && !saved.has(topicId) && !words.includes(topicId)) return
     const topic = await readTopic(
       stored,
@@ -94,20 +105,27 @@ export async function planRestore(options: PlanOptions, ownIds: ReadonlySet<stri
     word => ![...found.values()].some(one => word === one.name || word === one.topicId),
   )
   if (unknown)
-    throw new InputError(`${source.url} has no topic ${unknown} to restore; see loggerhead remote list`)
+    throw new InputError(
+      `${source.url} has no topic ${unknown} to restore; see loggerhead remote list. A topic that this cluster has needs --as`,
+    )
   const topics = [...Map.groupBy(found.values(), one => one.name).values()].flatMap(same =>
-    chooseTopic(same, report),
+    chooseTopic(isCopy ? same : withoutReplaced(same, report), report),
   )
-  return { snapshot, topics }
+  return {
+    snapshot,
+    topics: isCopy ? topics.map(one => ({ ...one, name: newName, oldName: one.name })) : topics,
+  }
 }
 
 /** Returns the newest snapshot of each other cluster, or for one of them the snapshot that the user names. */
 async function findClusters(
-  { source, snapshot: wanted }: PlanOptions,
+  { source, snapshot: wanted, beforeMs = Infinity }: PlanOptions,
   ownIds: ReadonlySet<string>,
   report: Report,
 ) {
-  const all = (await listSnapshots(source)).filter(({ kind }) => kind === 'cluster')
+  const all = (await listSnapshots(source)).filter(
+    ({ kind, timeMs }) => kind === 'cluster' && timeMs < beforeMs,
+  )
   const named = all.find(({ name }) => name === wanted)
   if (wanted !== undefined && !named) throw new InputError(`${source.url} has no snapshot ${wanted}`)
   const clusters: Snapshot[] = []
@@ -145,6 +163,18 @@ function chooseSnapshot(
   throw new InputError(`${source.url} has several clusters; choose one:${lines.join('')}`)
 }
 
+/** Leaves out the deleted topics whose name another one has taken. */
+function withoutReplaced(same: readonly PlannedTopic[], report: Report): readonly PlannedTopic[] {
+  const alive = same.filter(({ isDeleted }) => !isDeleted)
+  for (const { name, topicId } of same.filter(({ isDeleted }) => isDeleted))
+    report.notes.push(
+      alive.length > 0
+        ? `a deleted ${name} was left out; to get it, add --topic ${topicId} --as NAME`
+        : `${name} had been deleted, or its tiering switched off; it comes back as of its last upload`,
+    )
+  return alive.length > 0 ? alive : same
+}
+
 function chooseTopic(same: readonly PlannedTopic[], report: Report): PlannedTopic[] {
   const uploaded = same.filter(one => one.uploaded.length > 0)
   const topic = uploaded[0] ?? same[0]!
@@ -163,20 +193,27 @@ async function readTopic(
   options: PlanOptions & { cache: ArchiveCache; saved: SavedTopic | undefined; savedAtMs: number },
   report: Report,
 ): Promise<PlannedTopic | undefined> {
-  const { source, cache, saved, savedAtMs } = options
+  const { source, cache, saved, savedAtMs, beforeMs } = options
   const uploaded: PlannedPartition[] = []
   let newest: Manifest | undefined
   await forEachConcurrently(
     REQUESTS_AT_ONCE,
     await listPartitions(source, stored, cache),
     async ({ partition, archive }) => {
-      const manifest = await newestManifest(archive).catch(error => {
+      let manifest = await newestManifest(archive).catch(error => {
         if (!isDamage(error)) throw error
         if (!options.skipsDamage)
           throw new InputError(`${error.message}; to use an older manifest, add --skip-damaged`)
         report.lost.push(`the last uploads of ${stored.name}-${partition}: ${error.message}`)
         return newestIntact(archive)
       })
+      if (manifest && beforeMs !== undefined) {
+        manifest = await newestIntact(archive, beforeMs)
+        if (!manifest)
+          report.lost.push(
+            `${stored.name}-${partition}: the store has no manifest from before ${timeText(beforeMs)}`,
+          )
+      }
       if (!manifest) return
       const { id: manifestId, writtenAtMs } = manifest
       const spans = spansOf(manifest)
@@ -197,8 +234,10 @@ async function readTopic(
   const { topic: name, writtenAtMs, partitionCount } = newest
   const own = Object.fromEntries(newest.configs.map(({ name, value }) => [name, value]))
   const isSavedNewer = saved && (savedAtMs > writtenAtMs || RESTORE_SOURCE in saved.configs)
+  const { archive, manifestId } = uploaded[0]!
   return {
     name,
+    isDeleted: (await listMarks(archive, versionOfId(manifestId))).purged.includes(manifestId),
     topicId: stored.topicId,
     partitions: Math.max(partitionCount, saved?.partitions ?? 0),
     replicationFactor: saved?.replicationFactor ?? -1,
@@ -208,14 +247,12 @@ async function readTopic(
   }
 }
 
-async function newestIntact(archive: Archive): Promise<Manifest | undefined> {
-  for await (const marks of listPages(archive.store, archive.prefix + MARKS)) {
-    for (const id of marks.flatMap(({ name }) => idOfMark(name.slice(archive.prefix.length)) ?? [])) {
-      const manifest = await archive
-        .manifest(id)
-        .catch(error => (isDamage(error) ? undefined : Promise.reject(error)))
-      if (manifest) return manifest
-    }
+async function newestIntact(archive: Archive, beforeMs = Infinity): Promise<Manifest | undefined> {
+  for (const id of (await listMarks(archive)).ids) {
+    const manifest = await archive
+      .manifest(id)
+      .catch(error => (isDamage(error) ? undefined : Promise.reject(error)))
+    if (manifest && manifest.writtenAtMs < beforeMs) return manifest
   }
   return undefined
 }

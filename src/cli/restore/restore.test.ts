@@ -249,7 +249,7 @@ test('a snapshot is written only after a change, and a cluster keeps six', () =>
     expect(await snapshotsOf(scene)).toEqual([])
     for (let count = 1; count <= 8; count++) {
       await createPlain(scene, `topic-${count}`)
-      await scene.cluster.pause(7_000)
+      await scene.cluster.pause(9_000)
       expect(await snapshotsOf(scene)).toHaveLength(Math.min(count, 6))
     }
   }))

@@ -23,6 +23,7 @@ import { isTiered, MOUNT_SOURCE, RESTORE_SOURCE } from '../../cluster/metadata/t
 import { SCHEMAS_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { findBlobLog } from '../../services/catalogue.ts'
 import { Archive } from '../../storage/remote/archive.ts'
+import { joinSpans, spansOf } from '../../storage/remote/manifest.ts'
 import { topicPrefix } from '../../storage/remote/names.ts'
 import { InputError } from '../failure.ts'
 import { bytesText, namesText, partitionsText, timeText } from '../output/table.ts'
@@ -43,6 +44,8 @@ export interface RestoreOptions extends PlanOptions {
   readonly target: ObjectStore
   /** Settings that the topics get in place of their own. */
   readonly configs?: ReadonlyMap<string, string>
+  /** Whether records return that wait for their deletion from the store. */
+  readonly undeletes?: boolean | undefined
   readonly replicationFactor?: number | undefined
   readonly onProgress?: (copiedBytes: number, totalBytes: number) => void
 }
@@ -52,6 +55,8 @@ interface Filled extends PlannedTopic {
   readonly newId: string
   /** The end that each copied partition has once its leader is ready. */
   readonly ends: Map<number, number>
+  /** The size of the copied partitions. */
+  bytes: number
 }
 
 /** The internal topics whose records no snapshot has, and what they stand for. */
@@ -62,6 +67,8 @@ const NOT_SAVED: Readonly<Record<string, string>> = {
 }
 /** They name the brokers of the lost cluster. */
 const THROTTLES = ['leader.replication.throttled.replicas', 'follower.replication.throttled.replicas']
+/** The settings that have deleted the records would delete them again. */
+const KEEP_ALL = { 'cleanup.policy': 'delete', 'retention.ms': '-1', 'retention.bytes': '-1' }
 /** A topic with more partitions gets one line in the report. */
 const LISTED_PARTITIONS_MAX = 12
 const REQUESTS_AT_ONCE = 8
@@ -82,7 +89,7 @@ export async function restoreCluster(
   const filled: Filled[] = []
   await forEachConcurrently(REQUESTS_AT_ONCE, topics, async topic => {
     const newId = await (own.has(topic.name) ? resumeTopic : createTopic)(topic, options, report)
-    if (newId !== undefined) filled.push({ ...topic, newId, ends: new Map() })
+    if (newId !== undefined) filled.push({ ...topic, newId, ends: new Map(), bytes: 0 })
   })
   filled.sort((a, b) => (a.name < b.name ? -1 : 1))
   if (snapshot?.schemas.length) {
@@ -95,7 +102,7 @@ export async function restoreCluster(
   await awaitLeaders(complete, options)
   for (const topic of complete) await finishTopic(topic, client, report)
   if (snapshot && words.length === 0) await restoreAccess(client, snapshot, report)
-  report.lost.push(...lossesOf(snapshot, words.length === 0))
+  if (options.newName === undefined) report.lost.push(...lossesOf(snapshot, words.length === 0))
   return { ...report, snapshot }
 }
 
@@ -109,7 +116,7 @@ async function resumeTopic(
   if (pending?.endsWith(topicId)) return (await client.requireTopic(name)).topicId
   if (pending || !(await hasReached(client, name, uploaded)))
     report.problems.push(
-      `another topic ${name} is in the way, perhaps one that a client has created; delete it`,
+      `another topic ${name} is in the way, perhaps one that a client has created; delete it, or choose another name with --as`,
     )
   else if (name !== SCHEMAS_TOPIC) report.notes.push(`${name} exists already, and was left as it is`)
   return undefined
@@ -119,13 +126,18 @@ async function resumeTopic(
 async function createTopic(topic: PlannedTopic, options: RestoreOptions, report: Report) {
   const { client, source } = options
   const { name, topicId, partitions, uploaded } = topic
+  const keepsAll = options.undeletes && uploaded.length > 0
+  if (keepsAll)
+    report.notes.push(
+      `${name} does not inherit retention or compaction; set them with loggerhead topic alter`,
+    )
   const configs = new Map([
-    ...Object.entries(topic.configs),
+    ...Object.entries({ ...topic.configs, ...(keepsAll && KEEP_ALL) }),
     ...(name === SCHEMAS_TOPIC ? [] : (options.configs ?? [])),
   ])
   for (const throttle of THROTTLES) configs.delete(throttle)
   if (uploaded.length > 0)
-    configs.set(RESTORE_SOURCE, `${source.url}/${topicPrefix(name, topicId).slice(0, -1)}`)
+    configs.set(RESTORE_SOURCE, `${source.url}/${topicPrefix(topic.oldName ?? name, topicId).slice(0, -1)}`)
   const replicationFactor =
     options.replicationFactor ?? Math.min(topic.replicationFactor, client.view.brokers.size)
   const [created] = await createTopics(client, [{ name, partitions, replicationFactor, configs }])
@@ -181,7 +193,7 @@ function offsetsOf(snapshot: Snapshot | undefined, topics: readonly Filled[], re
 }
 
 async function copyTopics(topics: readonly Filled[], options: RestoreOptions, report: Report): Promise<void> {
-  const { client, target, skipsDamage = false } = options
+  const { client, target, skipsDamage = false, undeletes = false, beforeMs } = options
   const all = topics.flatMap(topic => topic.uploaded.map(part => ({ topic, ...part })))
   const totalBytes = all.reduce((sum, { bytes }) => sum + bytes, 0)
   const slots = new Semaphore(PIECES_AT_ONCE)
@@ -197,7 +209,7 @@ async function copyTopics(topics: readonly Filled[], options: RestoreOptions, re
     }
     const onCopied = async (bytes: number) => {
       copiedBytes += bytes
-      options.onProgress?.(copiedBytes, totalBytes)
+      options.onProgress?.(copiedBytes, Math.max(copiedBytes, totalBytes))
       if (client.clock.mono() >= checkAt) await requireTopic()
     }
     const configs = Object.entries(topic.configs).map(([name, value]) => ({ name, value }))
@@ -210,17 +222,28 @@ async function copyTopics(topics: readonly Filled[], options: RestoreOptions, re
       configs,
     }
     const to = new Archive(target, topicPrefix(name, topicId), partition, from.cache)
-    const { manifest, damages } = await copyPartition({
+    const {
+      manifest,
+      damages,
+      gaps = [],
+    } = await copyPartition({
       from,
       to,
       manifestId,
       origin,
       skipsDamage,
+      undeletes,
+      followsSource: !undeletes && beforeMs === undefined,
       world: client,
       slots,
       onCopied,
     })
     if (manifest) topic.ends.set(partition, endOf(manifest) + manifest.transactions.length)
+    if (manifest) topic.bytes += joinSpans(spansOf(manifest)).bytes
+    for (const { startOffset, endOffset } of gaps)
+      report.lost.push(
+        `${name}-${partition} from offset ${startOffset} to ${endOffset - 1}: they were deleted before their upload`,
+      )
     for (const { span, error } of damages) {
       const text = `${name}-${partition} from offset ${span.startOffset} to ${span.endOffset - 1}: ${error.message}`
       if (manifest) report.lost.push(text)
@@ -266,8 +289,7 @@ async function finishTopic(topic: Filled, client: KafkaClient, report: Report): 
     const error = await alterConfigs(client, { type: 'topic', name }, end)
     if (error) throw error
   })
-  const bytes = uploaded.reduce((sum, one) => sum + one.bytes, 0)
-  report.restored.push(`${name}: ${partitionsText(partitions)}, ${bytesText(bytes)}`)
+  report.restored.push(`${name}: ${partitionsText(partitions)}, ${bytesText(topic.bytes)}`)
   if (partitions > LISTED_PARTITIONS_MAX) {
     const oldestMs = uploaded.reduce((oldest, one) => Math.min(oldest, one.writtenAtMs), Infinity)
     const without = partitions > uploaded.length ? `; ${partitions - uploaded.length} have none` : ''

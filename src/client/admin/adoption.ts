@@ -22,16 +22,19 @@ export interface Adopted extends TopicPartition {
 
 /**
  * Asks the leaders of all tiered partitions to continue what the bucket has. If all of them do, the cluster
- * may write to the bucket again. Without `isForced`, a leader refuses if records would be lost.
+ * may write to the bucket again. Without `isForced`, a leader refuses if records would be lost. With
+ * `discards`, it keeps only the records of its own cluster.
  */
 export async function adoptBucket(
   client: KafkaClient,
-  { isForced = false, onProgress = (_done: number, _total: number) => {} } = {},
+  { isForced = false, discards = false, onProgress = (_done: number, _total: number) => {} } = {},
 ): Promise<Adopted[]> {
   const refusal = await alterConfigs(client, ALL_BROKERS, WRITABLE, { validateOnly: true })
   if (refusal) throw refusal
   const partitions = await tieredPartitions(client)
-  const electionType = isForced ? ElectionType.ADOPT_BY_FORCE : ElectionType.ADOPT
+  const { ADOPT, ADOPT_BY_FORCE, DISCARD, DISCARD_BY_FORCE } = ElectionType
+  const [careful, forced] = discards ? [DISCARD, DISCARD_BY_FORCE] : [ADOPT, ADOPT_BY_FORCE]
+  const electionType = isForced ? forced : careful
   const adopted: Adopted[] = []
   while (adopted.length < partitions.length) {
     onProgress(adopted.length, partitions.length)

@@ -17,6 +17,9 @@ export const ElectionType = {
   /** Loggerhead's own: the leader takes over from the one that has last written to the bucket. */
   ADOPT: 101,
   ADOPT_BY_FORCE: 102,
+  /** As these two, but the records that the other leader has uploaded are given up. */
+  DISCARD: 103,
+  DISCARD_BY_FORCE: 104,
 } as const
 
 /** Elects the leaders of some partitions, or of all (null). Returns the result for each partition. */

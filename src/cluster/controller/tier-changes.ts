@@ -86,24 +86,36 @@ export function followSettings(
   configs: ReadonlyMap<string, string>,
 ): TierChange[] {
   if (isTiered(configs) || !hasTiering(metadata, topic)) return []
-  const { topicId, name } = topic
+  const { topicId } = topic
   const cleared = topic.partitions.map((_, index) => {
     const { version, startOffset } = metadata.tiers.find(topicId, index)
     return { type: 'tier' as const, topicId, index, value: { ...NO_TIER, version: version + 1, startOffset } }
   })
   const versions = cleared.map(({ value }) => value.version)
-  return [...cleared, { type: 'purge', topicId, value: { name, versions } }]
+  return [...cleared, purgeOf(metadata, topic, versions)]
 }
 
 /** Returns the changes that go with the deletion of a topic. */
 export function followDeletion(metadata: Metadata, topic: TopicImage): TierChange[] {
-  const { topicId, name } = topic
+  const { topicId } = topic
   const indexes = metadata.tiers.indexesOf(topicId)
   if (indexes.length === 0 && !hasTiering(metadata, topic)) return []
   return [
     ...indexes.map(index => ({ type: 'tier' as const, topicId, index, value: null })),
-    { type: 'purge', topicId, value: { name, versions: null } },
+    purgeOf(metadata, topic, null),
   ]
+}
+
+/** It replaces an earlier purge of the topic, whose objects then wait anew. */
+function purgeOf(metadata: Metadata, topic: TopicImage, versions: number[] | null): TierChange {
+  const { topicId, name, partitions } = topic
+  const { tiers } = metadata
+  // A restore marks its manifests before the controller hears of them.
+  const isUnknown =
+    metadata.configsOf(ConfigResource.TOPIC, name).has(RESTORE_SOURCE) ||
+    tiers.purges.get(topicId)?.manifests === null
+  const manifests = isUnknown ? null : partitions.map((_, index) => tiers.lastManifest(topicId, index))
+  return { type: 'purge', topicId, value: { name, versions, manifests, waitedMs: 0 } }
 }
 
 function hasTiering(metadata: Metadata, { name }: TopicImage): boolean {

@@ -75,6 +75,11 @@ export class TierTable {
     return this.#byTopic.get(topicId)?.get(index) ?? NO_TIER
   }
 
+  /** Returns the id of a partition's last manifest, even if that is being purged, or else ''. */
+  lastManifest(topicId: string, index: number): string {
+    return this.find(topicId, index).manifest || (this.#purges.get(topicId)?.manifests?.[index] ?? '')
+  }
+
   /** Returns the partitions of a topic that have a record. */
   indexesOf(topicId: string): number[] {
     return [...(this.#byTopic.get(topicId)?.keys() ?? [])]

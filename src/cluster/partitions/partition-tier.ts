@@ -41,10 +41,11 @@ export class PartitionTier {
   #caughtUpTerm = -1
   #catchingUp: Promise<void> | undefined
   /**
-   * Whether this broker has found the partition's manifest in its store. Until then, local retention keeps
-   * everything: the store may be the wrong one, such as a folder that only another broker has.
+   * The end of the last manifest that this broker has found in its store, marked and without a rival. Local
+   * retention keeps all later records: the store may be the wrong one, such as a folder that only another
+   * broker has, or another cluster may be writing there. Undefined makes a leader look again.
    */
-  isVerified = false
+  verifiedEnd: number | undefined
   /**
    * Set while an adoption that has found newer records is not complete. The cluster need not be a known copy.
    */
@@ -144,7 +145,7 @@ export class PartitionTier {
 
   /** The offset below which local retention may delete. */
   get copiedEnd(): number {
-    return this.isVerified ? this.record.endOffset : 0
+    return Math.min(this.verifiedEnd ?? 0, this.record.endOffset)
   }
 
   /**
@@ -222,7 +223,11 @@ export class PartitionTier {
     // After a restore or a mount, the log has other epochs for the bucket's offsets.
     const isForeign = this.isMounted || this.#lacksLastEpoch
     const isOld = epoch < (log.epochs.entries[0]?.epoch ?? Infinity) || (isForeign && epoch <= record.epoch)
-    const epochs = epoch >= 0 && isOld && this.#isRemote(record.startOffset) ? this.#allEpochs() : log.epochs
+    if (epoch < 0 || !isOld || !this.#isRemote(record.startOffset))
+      return log.epochs.endOffsetFor(epoch, log.committedEnd)
+    // A consumer at the first record of the tail asks for this epoch, and must not need the store.
+    const last = epoch === record.epoch ? [{ epoch, startOffset: record.endOffset - 1 }] : undefined
+    const epochs = this.#allEpochs(last)
     return 'retry' in epochs ? epochs : epochs.endOffsetFor(epoch, log.committedEnd)
   }
 
@@ -231,8 +236,7 @@ export class PartitionTier {
   }
 
   /** Returns the epochs of the manifest, followed by the later ones of the log. */
-  #allEpochs(): LeaderEpochs | Pending {
-    const remote = this.reader.epochs(this)
+  #allEpochs(remote = this.reader.epochs(this)): LeaderEpochs | Pending {
     if ('retry' in remote) return remote
     const epochs = LeaderEpochs.of(remote)
     for (const { epoch, startOffset } of this.partition.log.epochs.entries)

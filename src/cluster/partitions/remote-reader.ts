@@ -26,6 +26,7 @@ export interface ReadableTier {
   readonly partition: TieredReplica
   readonly record: TierRecord
   readonly localStart: number
+  verifiedEnd: number | undefined
   catchUp(): Promise<void> | undefined
   refresh(): Promise<void>
 }

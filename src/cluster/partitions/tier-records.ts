@@ -82,12 +82,12 @@ export class TierRecords {
     return this.#next.done
   }
 
-  /** Removes a finished purge, unless another has taken its place. Only the controller can. */
-  async endPurge(topicId: string, purge: Purge): Promise<void> {
+  /** Updates a purge, or ends it with null, unless another has taken its place. Only the controller can. */
+  async replacePurge(topicId: string, purge: Purge, value: Purge | null): Promise<void> {
     const { metadata, log } = this.#options
     await log().change(() => {
       const isSame = metadata.tiers.purges.get(topicId) === purge
-      return { changes: isSame ? [{ type: 'purge', topicId, value: null }] : [], result: undefined }
+      return { changes: isSame ? [{ type: 'purge', topicId, value }] : [], result: undefined }
     })
   }
 

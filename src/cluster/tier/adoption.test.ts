@@ -8,7 +8,6 @@ import {
   snapshotOf,
 } from '../../../test/support/simulated-restore.ts'
 import { TierScene } from '../../../test/support/tier-scene.ts'
-import { adoptBucket } from '../../client/admin/adoption.ts'
 import { alterConfigs } from '../../client/admin/configs.ts'
 import { commitOffsets, fetchCommitted } from '../../client/group-offsets.ts'
 import { alterShareOffsets, fetchShareOffsets } from '../../client/share/share-offsets.ts'
@@ -51,11 +50,6 @@ async function startOn(scene: TierScene, copy: KeptBackup, nodeId = 1): Promise<
   await scene.cluster.start(nodeId)
 }
 
-async function adopt({ cluster }: TierScene, isForced = false): Promise<string[]> {
-  const adopted = await adoptBucket(cluster.client, { isForced })
-  return adopted.map(({ outcome }) => (outcome instanceof Error ? `refused: ${outcome.message}` : outcome))
-}
-
 test('a restored backup only reads the bucket, and has the records of both sides after the adoption', () =>
   TierScene.play(async scene => {
     const { cluster, bucket } = scene
@@ -76,7 +70,7 @@ test('a restored backup only reads the bucket, and has the records of both sides
     expect(bucket.requests).toMatchObject({ put, delete: deletes })
     expect(scene.problemOf()).toEqual(ADOPT)
 
-    expect(await adopt(scene)).toEqual(['the bucket ends at offset 3'])
+    expect(await scene.adopt()).toEqual(['the bucket ends at offset 3'])
     await write(scene, 'after')
     const all = ['before', 'in the tail', 'only in the bucket', 'only on the copy', 'after']
     expect(await scene.consume('orders')).toEqual(all)
@@ -96,7 +90,7 @@ test('a worker that connects before the adoption gets the records that return', 
       await scene.produce('orders', ['new'])
       const worker = await new QueueMember(cluster.client, 'workers', 'ann', 'orders').settle(1)
       expect(await worker.fetch(1, 3_000)).toEqual({})
-      await adopt(scene)
+      await scene.adopt()
       expect(await fetchShareOffsets(cluster.client, 'workers')).toMatchObject([{ lag: 2 }])
       expect(await worker.fetch(1, 3_000)).toEqual({ 1: 1 })
     },
@@ -123,7 +117,7 @@ test(
         await cluster.pause(2_000)
         expect(await scene.consume('orders')).toEqual(['common', 'new'])
         for (const [name, bytes] of late) bucket.objects.set(name, bytes)
-        expect(await adopt(scene)).toEqual([expect.stringContaining('groups may have passed records')])
+        expect(await scene.adopt()).toEqual([expect.stringContaining('groups may have passed records')])
         expect(await fetchCommitted(cluster.client, 'idle')).toMatchObject([{ offset: 1 }])
       },
       { settings: FEW_PARTITIONS },
@@ -142,7 +136,7 @@ test('the copy of a stopped broker purges nothing, also after a restart', system
     await cluster.start(1)
     await cluster.pause(20_000)
     expect(scene.names).toEqual(names)
-    await adopt(scene)
+    await scene.adopt()
     await stop(scene, 1)
     await cluster.start(1)
     await cluster.until(() => scene.names.length === 0)
@@ -158,7 +152,7 @@ test('local retention keeps what a read-only bucket has', system, () =>
     await alterConfigs(scene.cluster.client, { type: 'broker', name: '' }, [change])
     await scene.cluster.pause(30_000)
     expect(scene.leader('orders').log.startOffset).toBe(0)
-    expect(await adopt(scene)).toEqual(['the bucket has nothing newer'])
+    expect(await scene.adopt()).toEqual(['the bucket has nothing newer'])
     await scene.untilRemote('orders')
   }),
 )
@@ -172,13 +166,13 @@ test('refuses to drop records that have the same offsets and epochs as others in
     await write(scene, 'original 1', 'original 2')
     await startOn(scene, copy)
     await scene.produce('orders', ['copy'])
-    expect(await adopt(scene)).toEqual([
+    expect(await scene.adopt()).toEqual([
       'refused: the brokers and the bucket have different records among the offsets 1 to 1',
     ])
     expect(scene.problemOf()).toEqual(ADOPT)
     await scene.produce('orders', ['after the refusal'])
     expect(await scene.consume('orders', 1)).toEqual(['copy'])
-    expect(await adopt(scene, true)).toEqual([expect.stringContaining('given up: ')])
+    expect(await scene.adopt({ isForced: true })).toEqual([expect.stringContaining('given up: ')])
     expect(await scene.consume('orders')).toEqual(['common', 'original 1', 'original 2', 'after the refusal'])
   }),
 )
@@ -191,7 +185,7 @@ test('a plain copy gets a leader epoch, offsets and producer ids above those of 
     scene.leader('orders').replica.raiseTerm(50)
     await write(scene, 'a')
     await startOn(scene, copy)
-    expect(await adopt(scene)).toEqual(['the bucket ends at offset 1'])
+    expect(await scene.adopt()).toEqual(['the bucket ends at offset 1'])
     expect(scene.leader('orders').leaderEpoch).toBeGreaterThan(50)
     expect(scene.leader('orders').highWatermark).toBeGreaterThan(1e9)
     expect(await scene.nodeOf(1).admin.takeProducerId()).toBeGreaterThan(1e12)
@@ -199,16 +193,16 @@ test('a plain copy gets a leader epoch, offsets and producer ids above those of 
   }),
 )
 
-test('refuses to drop records of the backup that the original has deleted', system, () =>
+test('refuses to drop records of the backup that the original has deleted for good', system, () =>
   TierScene.play(async scene => {
     await scene.createTopic('orders', { 'local.retention.ms': -2 })
     await scene.produce('orders', ['a', 'b'])
     await scene.cluster.pause(3_000)
     const backup = await backUp(scene)
     await scene.leader('orders').deleteRecordsBefore(2)
-    await scene.cluster.pause(3_000)
+    await scene.cluster.pause(7_000)
     await startOn(scene, backup)
-    expect(await adopt(scene)).toEqual([
+    expect(await scene.adopt()).toEqual([
       'refused: only the brokers have the offsets 0 to 1, which are deleted in the bucket',
     ])
     expect(await scene.consume('orders')).toEqual(['a', 'b'])
@@ -222,8 +216,8 @@ test('a partition whose objects are lost begins again only by force', system, ()
     scene.bucket.objects.clear()
     await scene.produce('orders', ['kept'])
     await scene.cluster.until(() => scene.problemOf() !== undefined)
-    expect(await adopt(scene)).toEqual([expect.stringMatching(/^refused: the manifest .* offsets 0 to 0$/)])
-    await adopt(scene, true)
+    expect(await scene.adopt()).toEqual([expect.stringMatching(/^refused: the manifest .* offsets 0 to 0$/)])
+    await scene.adopt({ isForced: true })
     await scene.untilRemote('orders')
     expect(await scene.consume('orders')).toEqual(['kept'])
   }),
@@ -243,7 +237,9 @@ test.for(['damaged', 'older'])('uploads go on after giving up a bucket that is %
     }
     await scene.cluster.start(1)
     await scene.produce('orders', ['kept'])
-    expect(await adopt(scene, true)).toEqual([expect.stringContaining('the history begins again')])
+    expect(await scene.adopt({ isForced: true })).toEqual([
+      expect.stringContaining('the history begins again'),
+    ])
     await scene.untilRemote('orders')
     expect(await scene.consume('orders')).toEqual(['kept'])
     expect(scene.problemOf()).toBeUndefined()
@@ -284,7 +280,7 @@ test('a moved broker needs no adoption, but a cluster that is restored from one 
       await startOn(scene, backup)
       while (await recoverPartitions(cluster.client)) await cluster.pause(500)
       expect(scene.problemOf()).toEqual(ADOPT)
-      expect(await adopt(scene)).toEqual(['the bucket ends at offset 2'])
+      expect(await scene.adopt()).toEqual(['the bucket ends at offset 2'])
       await write(scene, 'c')
       expect(await scene.consume('orders')).toEqual(['a', 'b', 'c'])
     },
@@ -305,7 +301,7 @@ test('metadata that has lost a tier record gets the history back', system, () =>
     await scene.produce('orders', ['c'])
     await scene.cluster.until(() => scene.problemOf() !== undefined)
     expect(scene.leader('orders').logStartOffset).toBe(2)
-    expect(await adopt(scene)).toEqual(['the bucket ends at offset 2'])
+    expect(await scene.adopt()).toEqual(['the bucket ends at offset 2'])
     expect(await scene.consume('orders')).toEqual(['a', 'b', 'c'])
   }),
 )

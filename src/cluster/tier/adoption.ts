@@ -1,88 +1,166 @@
 /**
  * Lets a leader continue the history that another cluster has written to its prefix: the original of a
- * backup, or this cluster before it lost metadata. The newest mark becomes the tier record.
+ * backup, a clone, or this cluster before it lost metadata. What the other one has deleted since they parted
+ * returns, if its delay is not over.
  *
  *     the bucket   ├──── common ────┼── written by the original ──┤
  *     the log           ├─ common ──┼──────── skipped by the restore ────────┼── written since ──┤
  *
  * Invariants:
  * - The operator has said that the other cluster is gone.
- * - It only reads the store, but for the marks of a history that is given up.
+ * - It ends with a new version. If the other cluster runs again after all, it stops at that mark, and so do
+ *   its pending deletions.
+ * - It deletes no records. Those that it gives up become orphans, and wait for the delay.
  * - If records of either side would be lost, it refuses and names them, unless it is forced.
  * - Until then, consumers wait before the skipped offsets (`PartitionTier.heldAt`).
  * - In the bucket's offsets, a transaction ends as it did in the original.
  */
 import type { Clock } from '../../base/clock.ts'
 import { CorruptionError } from '../../base/disk.ts'
-import { isMissing, listPages } from '../../base/objects/object-store.ts'
+import { isMissing } from '../../base/objects/object-store.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import * as batch from '../../protocol/record-batch.ts'
 import { buildEndTransactionMarker } from '../../protocol/record-control.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import type { Archive } from '../../storage/remote/archive.ts'
 import { newestManifest } from '../../storage/remote/catalog.ts'
-import type { Manifest } from '../../storage/remote/manifest.ts'
-import { MARKS, pieceName, versionOfId, versionOfName } from '../../storage/remote/names.ts'
-import { NO_TIER, type TierRecord } from '../metadata/tier-table.ts'
+import { Draft } from '../../storage/remote/draft.ts'
+import { compactedBy, type Manifest } from '../../storage/remote/manifest.ts'
+import { findRival } from '../../storage/remote/marks.ts'
+import { HOLD, newObjectId, noticeName, pieceName, versionOfId } from '../../storage/remote/names.ts'
+import { type Undeleted, undelete } from '../../storage/remote/undelete.ts'
+import type { TierRecord } from '../metadata/tier-table.ts'
 import type { Partition } from '../partitions/partition.ts'
-import { recordOf } from './record-of.ts'
+import { ownHistory } from './own-history.ts'
+import { originOf, recordOf } from './record-of.ts'
+import { intactFrom } from './successor.ts'
 import type { TierContext } from './tier-context.ts'
 
-interface Adoption {
-  /** The new record, without its version. */
-  readonly record: TierRecord
-  /** The records that would be lost, as sentences. */
-  readonly losses: readonly string[]
-  /** What consumers may miss although the records are there, as sentences. */
-  readonly warnings: readonly string[]
+export interface AdoptionOptions {
+  /** Whether to go on although records are lost. */
+  readonly isForced: boolean
+  /** Whether the records that the other cluster has uploaded are given up, and not taken over. */
+  readonly discards: boolean
 }
+
+interface Adoption {
+  /** The history that goes on. Undefined if it begins again. */
+  readonly manifest: Manifest | undefined
+  /** The start and the epoch of the new tier record. */
+  readonly startOffset: number
+  readonly epoch: number
+  /** The records that would be lost, and what else the operator is told, as sentences. */
+  readonly losses: readonly string[]
+  readonly outcome: readonly string[]
+}
+
+const NOTHING_NEWER = 'the bucket has nothing newer'
 
 /** Returns a sentence about the outcome. Throws POLICY_VIOLATION if records would be lost. */
 export async function adopt(
-  { cluster, clock }: TierContext,
+  context: TierContext,
   partition: Partition,
   archive: Archive,
-  isForced: boolean,
+  { isForced, discards }: AdoptionOptions,
 ): Promise<string> {
+  const { cluster, clock, random } = context
+  const { topicId, index } = partition
   const tier = partition.tier!
   await tier.refresh()
   await tier.catchUp()
   const { record: base } = tier
-  const mark = await archive.newestMark()
-  const purged = cluster.metadata.tiers.purges.get(partition.topicId)?.versions?.[partition.index] ?? 0
-  // The mark of the own manifest may still be missing.
-  const isOwn =
-    mark === base.manifest || versionOfId(mark) <= Math.max(purged, versionOfId(base.manifest) - 1)
-  const id = isOwn ? base.manifest : mark
-  const manifest = id === '' ? undefined : await findManifest(archive, id)
-  if (isOwn && (manifest || id === '')) {
+  const { rival, purged, isHeld } = await findRival(
+    archive,
+    ownHistory(cluster.metadata.tiers, topicId, index),
+  )
+  if (!rival && !isHeld && base.manifest === '') {
     await admitConsumers(cluster, partition)
-    return 'the bucket has nothing newer'
+    return NOTHING_NEWER
   }
-  if (manifest) await jumpPast(partition, manifest.endOffset)
-  const { record, losses, warnings } = manifest
-    ? await planAdoption(partition, archive, manifest)
-    : planFreshStart(partition, id)
+  const version = Math.max(base.version, versionOfId(rival ?? '')) + 1
+  const id = newObjectId(version, random)
+  const draftOn = (manifest?: Manifest) => new Draft(archive, manifest, id, () => clock.wall())
+  const { manifest, startOffset, epoch, losses, outcome } = await plan(
+    context,
+    partition,
+    draftOn(),
+    rival,
+    discards,
+  )
   if (losses.length > 0 && !isForced) throw new KafkaError('POLICY_VIOLATION', losses.join('; '))
   // Java's consumer ignores metadata with a lower epoch than that of its last record.
-  const epoch = manifest?.epochs.at(-1)?.epoch ?? -1
-  if (partition.leaderEpoch < epoch) {
-    partition.replica.raiseTerm(epoch + 1)
+  const lastEpoch = manifest?.epochs.at(-1)?.epoch ?? -1
+  if (partition.leaderEpoch < lastEpoch) {
+    partition.replica.raiseTerm(lastEpoch + 1)
     throw new KafkaError('NOT_LEADER_OR_FOLLOWER', 'the leader of the next term goes on')
   }
-  const version = Math.max(base.version + 1, versionOfId(mark))
-  const lowersStart = record.startOffset < base.startOffset && tier.startOffset === base.startOffset
-  const { topicId, index } = partition
-  const proposal = { topicId, index, baseVersion: base.version, record: { ...record, version }, lowersStart }
-  if (manifest) await endTransactions(partition, manifest, clock)
-  await cluster.tierRecords.propose({ ...proposal, isAdoption: true })
-  if (tier.record.version !== version || tier.record.manifest !== record.manifest)
+  const draft = draftOn(manifest)
+  await draft.dropBelow(startOffset)
+  const record = { ...recordOf(await draft.write(originOf(cluster, partition)), version), epoch }
+  const lowersStart = startOffset < base.startOffset && tier.startOffset === base.startOffset
+  if (manifest && isBehind(base, rival) && !discards) await endTransactions(partition, manifest, clock)
+  const isAdoption = rival !== undefined || !manifest
+  await cluster.tierRecords.propose({
+    topicId,
+    index,
+    baseVersion: base.version,
+    record,
+    lowersStart,
+    isAdoption,
+  })
+  if (tier.record.manifest !== id)
     throw new KafkaError('NOT_LEADER_OR_FOLLOWER', 'the partition has changed meanwhile')
-  if (!manifest) await deleteMarks(archive, version)
+  await archive.putMark(id)
+  for (const name of [HOLD, ...purged.map(noticeName)]) await archive.delete(name)
   await tier.catchUp()
   await admitConsumers(cluster, partition)
-  const outcome = manifest ? `the bucket ends at offset ${record.endOffset}` : 'the history begins again'
-  return [outcome, ...losses.map(loss => `given up: ${loss}`), ...warnings].join('; ')
+  return [...outcome, ...losses.map(loss => `given up: ${loss}`)].join('; ')
+}
+
+/** If both have written the same version, the own one counts: its records may have left the disks already. */
+function isBehind({ manifest }: TierRecord, rival = ''): boolean {
+  return versionOfId(rival) > versionOfId(manifest)
+}
+
+/** `draft` writes the pieces that `undelete` may need. */
+async function plan(
+  { turns }: TierContext,
+  partition: Partition,
+  draft: Draft,
+  rival: string | undefined,
+  discards: boolean,
+): Promise<Adoption> {
+  const { archive } = draft
+  const tier = partition.tier!
+  const { manifest: own, startOffset, endOffset, epoch } = tier.record
+  const id = isBehind(tier.record, rival) ? rival! : own
+  const newest = id === '' ? undefined : await findManifest(archive, id)
+  if (!newest && id !== '') return planFreshStart(partition, id)
+  const discarded = `the uploads of the other cluster, up to its version ${rival}, are discarded`
+  if (!newest || id === own) {
+    const losses = rival && !discards ? [`only the bucket has the other cluster's version ${rival}`] : []
+    return { manifest: newest, startOffset, epoch, losses, outcome: [rival ? discarded : NOTHING_NEWER] }
+  }
+  const options = { draft, turns, fromVersion: versionOfId(own) }
+  if (discards) {
+    const history = await undelete(archive, newest, { ...options, first: own, endOffset })
+    const adoption = await planAdoption(partition, archive, history)
+    const intact = intactFrom(history.manifest, tier)
+    const compacted =
+      intact > adoption.startOffset
+        ? [`the other cluster has compacted ${rangeText(adoption.startOffset, intact)}`]
+        : []
+    return {
+      ...adoption,
+      losses: [...adoption.losses, ...compacted],
+      outcome: [...adoption.outcome, discarded],
+    }
+  }
+  const isWhole =
+    newest.startOffset <= startOffset && (partition.log.settings.isCompacted || compactedBy(newest) === 0)
+  const history = isWhole ? { manifest: newest, gaps: [] } : await undelete(archive, newest, options)
+  await jumpPast(partition, history.manifest.endOffset)
+  return planAdoption(partition, archive, history)
 }
 
 /**
@@ -98,7 +176,9 @@ export async function admitIfComplete(
   if (tier?.heldAt === undefined || !(await lastRecordsIn(log, lastStableOffset, log.committedEnd))) return
   const newest = await newestManifest(archive)
   // A store that lacks even the known history may be the wrong one.
-  if (newest ? newest.endOffset <= lastStableOffset : tier.record.manifest === '')
+  if (
+    newest ? Math.max(newest.startOffset, newest.endOffset) <= lastStableOffset : tier.record.manifest === ''
+  )
     await admitConsumers(cluster, partition)
 }
 
@@ -149,27 +229,22 @@ function findManifest(archive: Archive, id: string): Promise<Manifest | undefine
   })
 }
 
-/** A round would stop at these marks. Without them, the sweep takes their objects for orphans. */
-async function deleteMarks(archive: Archive, lastVersion: number): Promise<void> {
-  for await (const marks of listPages(archive.store, archive.prefix + MARKS))
-    for (const name of marks.map(({ name }) => name.slice(archive.prefix.length)))
-      if ((versionOfName(name) ?? Infinity) <= lastVersion) await archive.delete(name)
-}
-
 function planFreshStart({ tier }: Partition, id: string): Adoption {
   const { startOffset, localStart } = tier!
   const gone = startOffset < localStart ? `has ${rangeText(startOffset, localStart)}` : 'has any objects'
   return {
-    record: { ...NO_TIER, startOffset: localStart },
+    manifest: undefined,
+    startOffset: localStart,
+    epoch: -1,
+    outcome: ['the history begins again'],
     losses: [`the manifest ${id} is missing or damaged, so nobody knows where the bucket ${gone}`],
-    warnings: [],
   }
 }
 
 async function planAdoption(
   { tier, log, highWatermark }: Partition,
   archive: Archive,
-  manifest: Manifest,
+  { manifest, gaps }: Undeleted,
 ): Promise<Adoption> {
   const { record: base, localStart } = tier!
   const { endOffset } = manifest
@@ -181,13 +256,14 @@ async function planAdoption(
   const hidden = [Math.max(manifest.startOffset, base.endOffset), Math.min(startOffset, endOffset)] as const
   if (hidden[0] < hidden[1])
     losses.push(`only the bucket has ${rangeText(...hidden)}, which are deleted here`)
-  const deleted = await lastRecordsIn(log, localStart, startOffset)
-  if (deleted)
-    losses.push(
-      `only the brokers have ${rangeText(localStart, deleted.end)}, which are deleted in the bucket`,
-    )
+  for (const gap of [{ startOffset: 0, endOffset: startOffset }, ...gaps]) {
+    const from = Math.max(localStart, gap.startOffset)
+    const deleted = await lastRecordsIn(log, from, gap.endOffset)
+    if (deleted)
+      losses.push(`only the brokers have ${rangeText(from, deleted.end)}, which are deleted in the bucket`)
+  }
   // Histories that have parted never meet again, so the last batch speaks for those before it.
-  const common = Math.max(localStart, startOffset, base.endOffset)
+  const common = Math.max(localStart, startOffset, Math.min(base.endOffset, compactedBy(manifest)))
   const last = await lastRecordsIn(log, common, endOffset)
   if (last && !(await hasBatch(archive, manifest, last.head, log)))
     losses.push(`the brokers and the bucket have different records among ${rangeText(common, last.end)}`)
@@ -195,22 +271,24 @@ async function planAdoption(
     const head = startOffset < end ? await headAt(log, end - 1) : undefined
     return head !== undefined && !(await hasBatch(archive, manifest, head, log))
   }
-  const warnings: string[] = []
+  const outcome = [`the bucket ends at offset ${endOffset}`]
   const visibleEnd = Math.min(highWatermark, endOffset)
   if (common < visibleEnd && (await differsBefore(visibleEnd)))
-    warnings.push(
+    outcome.push(
       `groups may have passed records that return among ${rangeText(common, endOffset)}: move them back with loggerhead group seek`,
     )
   if (startOffset > base.startOffset)
-    warnings.push(
+    outcome.push(
       `the original has deleted ${rangeText(base.startOffset, startOffset)}: a group among them follows its auto.offset.reset`,
     )
+  for (const gap of gaps)
+    outcome.push(`the original has deleted ${rangeText(gap.startOffset, gap.endOffset)} before their upload`)
   // Two copies may use the same epoch. Without one, the log gives way to the bucket, even after a crash. It
   // must also if it has all the batches, but would abort those of a transaction that the original has
   // committed.
   const givesWay = (await differsBefore(endOffset)) || manifest.transactions.some(one => !one.isAborted)
-  const record = recordOf(manifest, base.version)
-  return { record: { ...record, startOffset, epoch: givesWay ? -1 : record.epoch }, losses, warnings }
+  const epoch = givesWay ? -1 : recordOf(manifest, base.version).epoch
+  return { manifest, startOffset, epoch, losses, outcome }
 }
 
 /** Returns the last batch in a range that has records for consumers, and where they end in the range. */
@@ -237,7 +315,7 @@ async function headAt(log: PartitionLog, offset: number): Promise<Buffer | undef
 async function hasBatch(archive: Archive, manifest: Manifest, head: Buffer, log: PartitionLog) {
   const offset = batch.lastOffsetOf(head, 0)
   const { value: piece } = await archive.piecesFrom(manifest, offset).next()
-  if (!piece) return false
+  if (!piece?.bytes) return false
   const { blocks } = await archive.index(piece)
   const slot = blocks.findIndex(({ endOffset }) => endOffset > offset)
   const position = blocks[slot]?.position ?? 0

@@ -58,7 +58,6 @@ async function readerOf(pieces: number[][], { folderBytes = 1 << 30, timeOf = (n
     clock,
     logger: silentLogger,
     archiveOf: () => archive,
-    isReadOnly: () => false,
   })
   const partition = { topicId: '', index: 0, replica: {}, log: { folder: 't-0' } } as TieredReplica
   const record = { ...NO_TIER, manifest: id, endOffset }

@@ -6,7 +6,8 @@
  * Invariants:
  * - A load goes on when nobody waits for it any more, so a slow store still makes progress.
  * - A missing or damaged object is KAFKA_STORAGE_ERROR and a problem for the health check. It is never
- *   OFFSET_OUT_OF_RANGE, after which clients would skip or repeat records.
+ *   OFFSET_OUT_OF_RANGE, after which clients would skip or repeat records. The same holds for records that
+ *   another cluster has removed, and that cluster's own records are never served.
  * - A load that has failed is tried again only after a back-off, however often clients ask.
  */
 import type { Clock, Timer } from '../../base/clock.ts'
@@ -17,7 +18,6 @@ import { Semaphore } from '../../base/semaphore.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { RecordSource, TimestampedOffset } from '../../storage/log/timestamp-search.ts'
 import type { Archive } from '../../storage/remote/archive.ts'
-import { newestManifest } from '../../storage/remote/catalog.ts'
 import {
   type History,
   isIntact,
@@ -38,14 +38,13 @@ import {
   type RemoteReader,
   type TieredReplica,
 } from '../partitions/remote-reader.ts'
+import { findSuccessor, type Successor } from './successor.ts'
 
 export interface BucketReaderOptions {
   readonly cache: PieceCache
   readonly clock: Clock
   readonly logger: Logger
   archiveOf(partition: TieredReplica): Archive
-  /** Returns whether another cluster may own the bucket. */
-  isReadOnly(): boolean
 }
 
 interface Problem {
@@ -76,8 +75,8 @@ export class BucketReader implements RemoteReader {
   readonly #loads = new Map<string, Pending>()
   readonly #backOffs = new Set<Timer>()
   readonly #problems = new Map<ReadableTier, Problem>()
-  /** The manifests that a copy of a cluster reads, because the original has replaced those of its records. */
-  readonly #successors = new WeakMap<object, string>()
+  /** The manifests that are read because another cluster has replaced those of these tier records. */
+  readonly #successors = new WeakMap<object, Successor>()
   #searches = 0
   #isClosed = false
 
@@ -96,13 +95,14 @@ export class BucketReader implements RemoteReader {
     }))
   }
 
-  async read(tier: ReadableTier, offset: number, bounds: ReadBounds): Promise<PartitionSlice> {
+  async read(tier: ReadableTier, offset: number, wanted: ReadBounds): Promise<PartitionSlice> {
     const history = this.#historyOf(tier)
+    const bounds = { ...wanted, limit: this.#limitOf(tier, wanted.limit) }
     const load = () => {
       const pending = this.#load(tier, String(offset), () => this.#loadAt(tier, offset))
       return { ...emptySlice(offset), pending }
     }
-    if (mustCatchUp(tier)) return load()
+    if (mustCatchUp(tier) || offset < this.#intactFrom(tier)) return load()
     // This broker's record may be older than its local start.
     if (offset >= Math.min(history.endOffset, bounds.limit)) return emptySlice(offset)
     const slice: RemoteSlice = { ...emptySlice(offset), aborted: [] }
@@ -122,7 +122,8 @@ export class BucketReader implements RemoteReader {
   epochs(tier: ReadableTier) {
     const manifest = manifestOf(this.#historyOf(tier))
     if (mustCatchUp(tier)) return this.#load(tier, 'catch-up', async () => tier.catchUp())
-    if (!('load' in manifest)) return manifest.epochs
+    if (!('load' in manifest))
+      return manifest.epochs.filter(({ startOffset }) => startOffset < tier.record.endOffset)
     return this.#load(tier, 'epochs', () => {
       const history = this.#historyOf(tier) // a second attempt needs a newer manifest
       return history.archive.manifest(history.manifest)
@@ -145,19 +146,41 @@ export class BucketReader implements RemoteReader {
 
   #historyOf({ partition, record, localStart }: ReadableTier): History {
     const endOffset = Math.min(localStart, record.endOffset)
-    const manifest = this.#successors.get(record) ?? record.manifest
+    const manifest = this.#successors.get(record)?.id ?? record.manifest
     return { archive: this.#options.archiveOf(partition), manifest, endOffset }
   }
 
-  /** Lets a copy read the newest manifest of its original. The part below its own end is the same. */
-  async #followOriginal({ partition, record }: ReadableTier): Promise<void> {
-    const newest = await newestManifest(this.#options.archiveOf(partition))
-    if (newest && newest.endOffset >= record.endOffset) this.#successors.set(record, newest.id)
+  /** A successor may have merged a piece with records of its own. */
+  #limitOf(tier: ReadableTier, limit: number): number {
+    return this.#successors.has(tier.record) ? Math.min(limit, this.#historyOf(tier).endOffset) : limit
+  }
+
+  #intactFrom({ record }: ReadableTier): number {
+    return this.#successors.get(record)?.intactFrom ?? 0
+  }
+
+  #requireIntact(tier: ReadableTier, offset: number): void {
+    const intactFrom = this.#intactFrom(tier)
+    if (offset < tier.record.startOffset || offset >= intactFrom) return
+    throw new Error(
+      `another cluster has deleted or compacted the offsets below ${intactFrom}. If it is gone for good, run: loggerhead remote adopt`,
+    )
+  }
+
+  async #follow(tier: ReadableTier, missing: string): Promise<void> {
+    const { archive, manifest } = this.#historyOf(tier)
+    const { record, partition } = tier
+    if (manifest !== missing || partition.log.settings.tier?.source) return
+    const successor = await findSuccessor(archive, tier, manifest)
+    if (!successor) return
+    this.#successors.set(record, successor)
+    tier.verifiedEnd = undefined
   }
 
   /** Loads the objects that lead to the batch at an offset, and the chunk that has it. */
   async #loadAt(tier: ReadableTier, offset: number): Promise<void> {
     if (tier.partition.replica.isServing) await tier.catchUp()
+    this.#requireIntact(tier, offset)
     const history = this.#historyOf(tier)
     while (offset >= tier.record.startOffset && offset < history.endOffset) {
       const [step] = placesFrom(history, offset, this.cache)
@@ -218,9 +241,10 @@ export class BucketReader implements RemoteReader {
     this.#searches++
     const request = <T>(get: () => Promise<T>) => this.#slots.run(get)
     try {
-      return await this.#attempt(tier, 'search', () =>
-        run({ history: this.#historyOf(tier), records, limit, request }),
-      )
+      return await this.#attempt(tier, 'search', () => {
+        this.#requireIntact(tier, tier.record.startOffset)
+        return run({ history: this.#historyOf(tier), records, limit: this.#limitOf(tier, limit), request })
+      })
     } finally {
       this.#searches--
     }
@@ -236,7 +260,7 @@ export class BucketReader implements RemoteReader {
         return result
       } catch (error) {
         if (isMissing(error)) await tier.refresh().catch(() => {})
-        if (isMissing(error) && this.#options.isReadOnly()) await this.#followOriginal(tier).catch(() => {})
+        if (isMissing(error)) await this.#follow(tier, manifest).catch(() => {})
         const isStale = this.#historyOf(tier).manifest !== manifest || tier.record.startOffset !== startOffset
         if (!isMissing(error) || !isStale) throw this.#report(tier, key, error as Error)
       }

@@ -83,7 +83,7 @@ test('a round needs the same requests with 100 pieces and with 100,000, and one 
   expect(large.bytes).toBeLessThan(100_000)
 })
 
-test('an idle partition needs neither the store nor the controller, except for a daily listing', () =>
+test('an idle partition needs neither the store nor the controller, except for rare listings', () =>
   TierScene.play(async scene => {
     const { cluster, bucket } = scene
     await scene.createTopic('t', { 'retention.ms': 1e12, 'retention.bytes': 1e12 }, 2)

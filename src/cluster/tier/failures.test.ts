@@ -221,6 +221,21 @@ describe('an outage:', () => {
       }),
   )
 
+  test('a broker that restarts and becomes the leader serves the tail, and validates positions in it', () =>
+    TierScene.play(async scene => {
+      await begin(scene, [1, 2, 3])
+      const { leaderEpoch, replica } = scene.leader('t')
+      const [next] = othersThan(replica.leaderId)
+      scene.bucket.fault = 'hangs'
+      scene.crash(next)
+      await scene.cluster.start(next)
+      await scene.moveLeader('t', next)
+      await scene.produce('t', ['second'])
+      expect(await scene.consume('t', 1, 0, COMMITTED)).toEqual(['second'])
+      expect(scene.leader('t').endOffsetForEpoch(leaderEpoch)).toEqual({ epoch: leaderEpoch, endOffset: 1 })
+      expect(await scene.leader('t').offsetAt(-2, 0)).toMatchObject({ offset: 0 })
+    }, THREE))
+
   test('uploads empty a full disk, whatever the local retention', () =>
     TierScene.play(
       async scene => {

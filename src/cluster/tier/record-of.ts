@@ -1,10 +1,25 @@
-/** Derives the tier record that names a manifest. Pure. */
+/** Derives the tier record that names a manifest, and what a manifest says of its topic. Pure. */
+
+import type { Origin } from '../../storage/remote/draft.ts'
 import { joinSpans, type Manifest, spansOf } from '../../storage/remote/manifest.ts'
+import { ConfigResource } from '../metadata/metadata.ts'
 import type { TierRecord } from '../metadata/tier-table.ts'
+import type { TieredReplica } from '../partitions/remote-reader.ts'
+import type { TieredCluster } from './tier-context.ts'
 
 export function recordOf(manifest: Manifest, version: number): TierRecord {
   const { id, startOffset, endOffset, epochs } = manifest
   const { bytes, largestTimestamp, retainedFromMs } = joinSpans(spansOf(manifest))
   const epoch = epochs.at(-1)?.epoch ?? -1
   return { version, manifest: id, startOffset, endOffset, epoch, bytes, largestTimestamp, retainedFromMs }
+}
+
+export function originOf(
+  { clusterId, metadata }: TieredCluster,
+  { topic, topicId, index }: TieredReplica,
+): Origin {
+  const partitionCount = metadata.findTopicById(topicId)?.partitions.length ?? 0
+  const own = metadata.configsOf(ConfigResource.TOPIC, topic)
+  const configs = Array.from(own, ([name, value]) => ({ name, value }))
+  return { clusterId, topic, topicId, partition: index, partitionCount, configs }
 }

@@ -17,7 +17,7 @@ export interface TieringSettings {
   /** Longest time for which a record waits until its piece is full. */
   readonly uploadIntervalMs: number
   readonly pieceBytes: number
-  /** Time for which a dropped object stays for its readers. */
+  /** Time for which an object stays after it is no longer needed, so that its deletion can be undone. */
   readonly deleteDelayMs: number
   readonly isCleanerEnabled: boolean
   /** Returns the memory that the keys of a cleaning may take. */

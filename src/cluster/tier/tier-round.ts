@@ -12,22 +12,28 @@
  * Invariants:
  * - A failure never deletes anything.
  * - Step 4 has a back-off of its own, so a store that refuses to delete still gets the uploads.
- * - A round stops at a mark that this cluster has not accepted: a copy of the cluster is writing there.
- * - An idle partition causes no request but its daily sweep, and keeps no manifest in memory.
+ * - Step 4 deletes an object one delay after a marked manifest has stopped needing it, at the earliest.
+ * - A round stops at a mark or a notice that this cluster has not written: a copy of the cluster is at work.
+ *   It then puts a hold, at which step 4 of the copy stops.
+ * - The marks are listed again after step 3. So of two clusters that write one version at the same time, at
+ *   least one notices, and keeps its records on its disks.
+ * - An idle partition causes no request but listings, and keeps no manifest in memory.
  */
 import { isMissing } from '../../base/objects/object-store.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import type { Archive } from '../../storage/remote/archive.ts'
-import { Draft, type Origin } from '../../storage/remote/draft.ts'
+import { DeleteDelay } from '../../storage/remote/delete-delay.ts'
+import { Draft } from '../../storage/remote/draft.ts'
 import { isPage, joinSpans, type Manifest, type Span, spansOf } from '../../storage/remote/manifest.ts'
-import { newObjectId, versionOfId } from '../../storage/remote/names.ts'
+import { findRival } from '../../storage/remote/marks.ts'
+import { HOLD, idOfManifest, idOfMark, newObjectId } from '../../storage/remote/names.ts'
 import { deleteDropped, sweepOrphans } from '../../storage/remote/sweep.ts'
 import { bytesFrom, copyLagLimit, uploadPiece } from '../../storage/remote/upload.ts'
-import { ConfigResource } from '../metadata/metadata.ts'
 import type { TierRecord } from '../metadata/tier-table.ts'
 import type { Partition } from '../partitions/partition.ts'
 import type { PartitionTier } from '../partitions/partition-tier.ts'
-import { recordOf } from './record-of.ts'
+import { ownHistory } from './own-history.ts'
+import { originOf, recordOf } from './record-of.ts'
 import type { Together } from './round-slots.ts'
 import type { TierContext } from './tier-context.ts'
 import { type Expirable, findStart } from './total-retention.ts'
@@ -36,6 +42,10 @@ const DAY_MS = 86_400_000
 /** A backlog becomes several versions, so that the disk is freed early, and other partitions get a turn. */
 const PIECES_PER_ROUND = 8
 const DELETES_PER_ROUND = 200
+/** An idle partition looks for a rival twice in each delay, within these bounds. */
+const WATCH_MS_MIN = 300_000
+const WATCH_MS_MAX = 3_600_000
+const ADOPT = 'If that cluster is gone for good, run: loggerhead remote adopt'
 
 /** The facts of the manifest that a leader keeps between its rounds. */
 interface Summary {
@@ -43,9 +53,9 @@ interface Summary {
   readonly startOffset: number
   /** The oldest piece, and all others as one. Empty without pieces. */
   readonly parts: readonly Expirable[]
-  /** Number of its dropped objects that are deleted, and the time at which the next one was dropped. */
+  /** Number of its dropped objects that are deleted, and the name of the next one. */
   deleted: number
-  nextDroppedAtMs: number
+  nextDropped: string | undefined
 }
 
 /** Step 1 of a round: puts pieces, and changes the draft. */
@@ -65,7 +75,11 @@ export class TierRound {
   readonly #archive: Archive
   readonly #deletions: Deletions
   readonly #oneAtATime = new Semaphore(1)
+  readonly #dropped: DeleteDelay
+  readonly #orphans: DeleteDelay
   #summary: Summary | undefined
+  /** When the marks were last listed, and whether they had a hold. */
+  #watched = { at: 0, isHeld: false }
   /** Since when decided records wait for their upload, on the monotonic clock. */
   #waitingSince: number | undefined
   #isFirstLook = true
@@ -80,6 +94,8 @@ export class TierRound {
     this.#tier = partition.tier!
     this.#archive = archive
     this.#deletions = deletions
+    this.#dropped = new DeleteDelay(context.clock, () => context.settings.deleteDelayMs)
+    this.#orphans = new DeleteDelay(context.clock, () => context.settings.deleteDelayMs)
     this.#sweepAt = this.#soon()
   }
 
@@ -91,6 +107,7 @@ export class TierRound {
 
   /** Applies total retention, and returns whether a round has work. It sends no request to the store. */
   async look(): Promise<boolean> {
+    const { clock, settings } = this.#context
     const tier = this.#tier
     await tier.catchUp()
     const { record } = tier
@@ -98,11 +115,19 @@ export class TierRound {
     await this.#expire(record, summary?.parts ?? [record])
     const hasUploads = (await this.#uploadLimit(tier.uploadStart)) > tier.uploadStart
     const mayDelete = !this.#deletions.isResting()
-    const isSweepDue = mayDelete && this.#context.clock.mono() >= this.#sweepAt
+    const isSweepDue = mayDelete && (clock.mono() >= this.#sweepAt || this.#watched.isHeld)
     if (hasUploads || this.#needsVersion || isSweepDue) return true
-    if (!summary || !tier.isVerified) return record.manifest !== ''
+    if (!summary || tier.verifiedEnd === undefined) return record.manifest !== ''
+    if (
+      clock.mono() - this.#watched.at >=
+      Math.max(Math.min(settings.deleteDelayMs / 2, WATCH_MS_MAX), WATCH_MS_MIN)
+    )
+      return true
     const hasStartMoved = summary.parts.length > 0 && tier.startOffset > summary.startOffset
-    return hasStartMoved || (mayDelete && this.#isDeletable(summary.nextDroppedAtMs))
+    return (
+      hasStartMoved ||
+      (mayDelete && summary.nextDropped !== undefined && this.#dropped.isOver(summary.nextDropped))
+    )
   }
 
   /** Runs one round, which uploads unless it has another edit. If it rejects, the next one does the rest. */
@@ -116,7 +141,7 @@ export class TierRound {
     const base = await this.#openBase(record)
     if (base) await this.#expire(record, await this.#partsOf(base))
     const { clock, random } = this.#context
-    const remaining = base && { ...base, dropped: base.dropped.slice(this.#deletedOf(base)) }
+    const remaining = base && { ...base, dropped: this.#trackDropped(base) }
     const draft = new Draft(this.#archive, remaining, newObjectId(record.version + 1, random), () =>
       clock.wall(),
     )
@@ -124,7 +149,7 @@ export class TierRound {
     this.#sweepAt = Math.min(sweepAt, this.#soon()) // a failure may leave orphans
     await draft.dropBelow(this.#tier.startOffset)
     await edit(draft)
-    const isNew = draft.isChanged || this.#needsVersion
+    const isNew = draft.isChanged || this.#needsVersion || (base && this.#hasUnstoredWait(base))
     const manifest = isNew ? await this.#commit(draft, record, together) : base
     this.#sweepAt = sweepAt
     if (manifest) await this.#summarize(manifest)
@@ -134,46 +159,45 @@ export class TierRound {
   /** Returns the manifest of a record, after making sure that it has the newest mark. */
   async #openBase(record: TierRecord): Promise<Manifest | undefined> {
     const archive = this.#archive
-    const newest = await archive.newestMark()
-    if (newest !== record.manifest) {
-      await this.#requireOwn(newest, record)
-      archive.forgetManifest(record.manifest)
-    }
+    const isMarked = await this.#requireNoRival(record)
     if (record.manifest === '') return undefined
+    if (!isMarked) archive.forgetManifest(record.manifest)
     try {
       const manifest = await archive.manifest(record.manifest)
-      if (newest !== manifest.id) await archive.putMark(manifest.id)
-      this.#tier.isVerified = true
+      if (!isMarked) await this.#mark(record)
+      this.#tier.verifiedEnd = record.endOffset
       return manifest
     } catch (error) {
       if (!isMissing(error)) throw error
-      this.#tier.isVerified = false
+      this.#tier.verifiedEnd = undefined
       if (record.startOffset < record.endOffset) throw error
       this.#needsVersion = true // all its records have expired, so the partition can begin afresh
       return undefined
     }
   }
 
-  async #requireOwn(mark: string, record: TierRecord): Promise<void> {
-    if (mark === '' || versionOfId(mark) < versionOfId(record.manifest)) return
-    if (record.manifest === '' && (await this.#isPurged(mark))) return
-    await this.#tier.refresh()
-    if (this.#tier.record.version !== record.version) throw new SupersededError()
-    throw new Error(
-      `the bucket has the version ${mark} of this partition, which this cluster has not written. If the cluster that has written it is gone for good, run: loggerhead remote adopt`,
-    )
+  /** Step 3. */
+  async #mark(record: TierRecord): Promise<void> {
+    await this.#archive.putMark(record.manifest)
+    await this.#requireNoRival(record)
   }
 
-  /** Returns whether a mark is from before tiering was switched off. It may have arrived after its purge. */
-  async #isPurged(mark: string): Promise<boolean> {
+  /** Throws if another cluster has written or deleted here. Returns whether the record has its mark. */
+  async #requireNoRival(record: TierRecord): Promise<boolean> {
+    const { cluster, clock } = this.#context
     const { topicId, index } = this.#partition
-    const purge = this.#context.cluster.metadata.tiers.purges.get(topicId)
-    if (versionOfId(mark) <= (purge?.versions?.[index] ?? 0)) return true
-    if (versionOfId(mark) > this.#tier.record.version) return false
-    this.#archive.forgetManifest(mark)
-    return this.#archive.manifest(mark).then(
-      () => false,
-      error => isMissing(error) || Promise.reject(error),
+    if (this.#tier.record.version !== record.version) throw new SupersededError()
+    const own = ownHistory(cluster.metadata.tiers, topicId, index)
+    const { ids, purged, isHeld, rival } = await findRival(this.#archive, own)
+    this.#watched = { at: clock.mono(), isHeld }
+    if (!rival && !purged.includes(record.manifest)) return ids.includes(record.manifest)
+    this.#tier.verifiedEnd = undefined
+    await this.#tier.refresh()
+    if (this.#tier.record.version !== record.version) throw new SupersededError()
+    if (!isHeld && record.manifest !== '') await this.#archive.put(HOLD, [])
+    const deed = rival ? `written the version ${rival} of` : 'deleted'
+    throw new Error(
+      `nothing is uploaded, because another cluster has ${deed} this partition in the bucket. ${ADOPT}`,
     )
   }
 
@@ -241,7 +265,7 @@ export class TierRound {
 
   /** Steps 1 to 3. Throws if the controller has accepted another version. */
   async #commit(draft: Draft, base: TierRecord, together: Together): Promise<Manifest> {
-    const manifest = await draft.write(this.#origin())
+    const manifest = await draft.write(originOf(this.#context.cluster, this.#partition))
     const { id, endOffset } = manifest
     const { log } = this.#partition
     const record = recordOf(manifest, base.version + 1)
@@ -249,66 +273,81 @@ export class TierRound {
     const epoch = endOffset === base.endOffset ? base.epoch : record.epoch
     await together(() => this.#tier.propose(base, { ...record, epoch }))
     if (this.#tier.record.manifest !== id) throw new SupersededError()
-    this.#tier.isVerified = true
     this.#needsVersion = false
     const isBacklogGone =
       this.#counted.from === endOffset && this.#counted.bytes < this.#context.settings.pieceBytes
     if (endOffset > base.endOffset && (isBacklogGone || endOffset >= log.committedEnd))
       this.#waitingSince = undefined
-    await this.#archive.putMark(id)
+    await this.#mark(this.#tier.record)
+    this.#tier.verifiedEnd = endOffset
     return manifest
   }
 
   /** Step 4. `manifest` is accepted and marked. */
   async #cleanUp(manifest: Manifest | undefined): Promise<void> {
-    const { clock } = this.#context
+    const { clock, settings } = this.#context
+    if (this.#watched.isHeld)
+      throw new Error(
+        `nothing is deleted in the bucket, because another cluster needs this partition too. ${ADOPT}`,
+      )
     if (manifest) await this.#deleteDropped(manifest)
     if (clock.mono() < this.#sweepAt) return
-    this.#needsVersion = await sweepOrphans(this.#archive, manifest)
-    this.#sweepAt = clock.mono() + (this.#needsVersion ? 0 : DAY_MS)
+    const { hasLater, hasWaiting } = await sweepOrphans(this.#archive, manifest, this.#orphans)
+    this.#needsVersion = hasLater
+    if (!hasLater)
+      this.#sweepAt = clock.mono() + Math.min(hasWaiting ? settings.deleteDelayMs : DAY_MS, DAY_MS)
   }
 
   async #deleteDropped({ dropped }: Manifest): Promise<void> {
     const summary = this.#summary!
     for (const one of dropped.slice(summary.deleted, summary.deleted + DELETES_PER_ROUND)) {
-      if (!this.#isDeletable(one.atMs)) break
+      if (!this.#dropped.isOver(one.name)) break
       await deleteDropped(this.#archive, one)
-      summary.nextDroppedAtMs = dropped[++summary.deleted]?.atMs ?? Infinity
+      summary.nextDropped = dropped[++summary.deleted]?.name
       if (one.takesPieces) break
     }
   }
 
   async #summarize(manifest: Manifest): Promise<void> {
-    const { id, startOffset, dropped } = manifest
+    const { id, startOffset } = manifest
+    const [next] = this.#trackDropped(manifest)
     const deleted = this.#deletedOf(manifest)
     const [oldest, ...others] = await this.#partsOf(manifest)
     const parts = oldest ? [oldest, ...(others.length > 0 ? [joinSpans(others)] : [])] : []
-    this.#summary = { id, startOffset, parts, deleted, nextDroppedAtMs: dropped[deleted]?.atMs ?? Infinity }
+    this.#summary = { id, startOffset, parts, deleted, nextDropped: next?.name }
   }
 
   #deletedOf({ id }: Manifest): number {
     return this.#summary?.id === id ? this.#summary.deleted : 0
   }
 
-  #isDeletable(droppedAtMs: number): boolean {
-    const { time, settings } = this.#context
-    return time.ageOf(droppedAtMs) >= settings.deleteDelayMs
+  /** Counts the wait of the dropped objects of a marked manifest. Returns those that are not deleted yet. */
+  #trackDropped(manifest: Manifest): Manifest['dropped'] {
+    const remaining = manifest.dropped.slice(this.#deletedOf(manifest))
+    this.#dropped.track(remaining)
+    return remaining.map(one => ({ ...one, waitedMs: this.#dropped.waitedMs(one.name) }))
   }
 
-  /** Returns a time between one and two delays from now, so that the sweeps of all partitions spread. */
+  /**
+   * Returns whether an idle partition should write a version only to store how long its records have waited.
+   * Otherwise a delay of days would never end where the leader changes daily.
+   */
+  #hasUnstoredWait(manifest: Manifest): boolean {
+    return manifest.dropped
+      .slice(this.#deletedOf(manifest))
+      .some(
+        ({ name, waitedMs }) =>
+          !(idOfMark(name) ?? idOfManifest(name)) &&
+          !this.#dropped.isOver(name) &&
+          this.#dropped.waitedMs(name) - waitedMs >= WATCH_MS_MAX,
+      )
+  }
+
+  /** Returns a time in the second half of a delay from now, so that the sweeps of all partitions spread. */
   #soon(): number {
     const { clock, random, settings } = this.#context
-    const delayMs = Math.min(settings.deleteDelayMs, DAY_MS / 2)
-    return clock.mono() + delayMs + random.below(delayMs + 1)
-  }
-
-  #origin(): Origin {
-    const { clusterId, metadata } = this.#context.cluster
-    const { topic, topicId, index: partition } = this.#partition
-    const partitionCount = metadata.findTopicById(topicId)?.partitions.length ?? 0
-    const own = metadata.configsOf(ConfigResource.TOPIC, topic)
-    const configs = Array.from(own, ([name, value]) => ({ name, value }))
-    return { clusterId, topic, topicId, partition, partitionCount, configs }
+    const halfMs = Math.ceil(Math.min(settings.deleteDelayMs, DAY_MS) / 2)
+    return clock.mono() + halfMs + random.below(halfMs + 1)
   }
 }
 

@@ -15,7 +15,7 @@ import { topicPrefix } from '../../storage/remote/names.ts'
 import type { Partition } from '../partitions/partition.ts'
 import type { PartitionTier } from '../partitions/partition-tier.ts'
 import type { TieredReplica } from '../partitions/remote-reader.ts'
-import { admitIfComplete, adopt } from './adoption.ts'
+import { type AdoptionOptions, admitIfComplete, adopt } from './adoption.ts'
 import { Purges } from './purges.ts'
 import { Rewriter } from './rewriter.ts'
 import { RoundSlots } from './round-slots.ts'
@@ -71,7 +71,7 @@ export class Tiers {
     this.#context = context
     this.#sources = new SourceStores(context.openSource)
     this.#slots = new RoundSlots(context.clock)
-    this.#purges = new Purges(context)
+    this.#purges = new Purges(context, () => !this.whyReadOnly())
     this.#schedule(0)
   }
 
@@ -92,10 +92,10 @@ export class Tiers {
   }
 
   /** Lets a partition that this broker leads continue what the bucket has; see `adoption`. */
-  async adopt(partition: Partition, isForced: boolean): Promise<string> {
+  async adopt(partition: Partition, options: AdoptionOptions): Promise<string> {
     partition.log.requireUsable()
     if (!partition.tier || partition.tier.isReadOnly) return 'it does not upload'
-    const outcome = await adopt(this.#context, partition, this.archiveOf(partition), isForced)
+    const outcome = await adopt(this.#context, partition, this.archiveOf(partition), options)
     this.#led.delete(partition) // its problem and its back-off are over
     const { folder } = partition.log
     this.#context.logger.info(
@@ -191,7 +191,7 @@ export class Tiers {
     // A round that has failed may have left work that a look cannot see, such as a missing mark.
     const isDue = (await led.round.look()) || led.running.failures > 0
     // The owner of the bucket may delete what it has, so local retention must not rely on it.
-    if (this.whyReadOnly()) led.tier.isVerified = false
+    if (this.whyReadOnly()) led.tier.verifiedEnd = undefined
     if (this.whyReadOnly()) {
       const admit = () => admitIfComplete(this.#context, partition, this.archiveOf(partition))
       return void this.#attempt(led.running, partition.log.folder, () => this.#takeOvers.run(admit))

@@ -430,5 +430,9 @@ export const PurgeMetadataValue = message('PurgeMetadataValue', {
     name: string,
     /** For each partition, the last version that goes. Null if the topic was deleted, so that all go. */
     versions: arrayOf(int64).nullable(0),
+    /** For each partition, the last manifest that this cluster has accepted. Null if that is unknown. */
+    manifests: arrayOf(string).nullable(0).default(null).tagged(0),
+    /** The part of the delete delay that controllers have counted. */
+    waitedMs: int64.default(0).tagged(1),
   },
 })

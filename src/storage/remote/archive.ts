@@ -137,13 +137,13 @@ export class Archive {
       const [first] = await this.store.list(this.prefix + MARKS, 1, after)
       const id = first ? idOfMark(first.name.slice(this.prefix.length)) : ''
       if (id !== undefined) return id
-      after = first!.name // somebody else's object
+      after = first!.name // not a mark
     }
   }
 
-  /** Yields the names of all objects, a thousand at a time. */
-  async *names(): AsyncGenerator<string[]> {
-    for await (const objects of listPages(this.store, this.prefix))
+  /** Yields the names of all objects, or of those in a folder, a thousand at a time. */
+  async *names(folder = ''): AsyncGenerator<string[]> {
+    for await (const objects of listPages(this.store, this.prefix + folder))
       yield objects.map(({ name }) => name.slice(this.prefix.length))
   }
 

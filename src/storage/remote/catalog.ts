@@ -66,6 +66,11 @@ export function isUnreadable(error: unknown): error is Error {
   return isMissing(error) || error instanceof CorruptionError || error instanceof UnknownVersionError
 }
 
+/** Resolves with undefined if the read fails because of one object. */
+export function ifReadable<T>(read: Promise<T>): Promise<T | undefined> {
+  return read.catch(error => (isUnreadable(error) ? undefined : Promise.reject(error)))
+}
+
 async function listFolders(store: ObjectStore, prefix: string): Promise<string[]> {
   const folders = new Set<string>()
   for (let after: string | undefined; ; ) {

@@ -5,6 +5,7 @@ import { buildBatch } from '../../protocol/record.ts'
 import { Archive, ArchiveCache } from './archive.ts'
 import { listPartitions, listTopics } from './catalog.ts'
 import { checkArchive } from './check.ts'
+import { DeleteDelay } from './delete-delay.ts'
 import { Draft } from './draft.ts'
 import type { Manifest } from './manifest.ts'
 import { pageName, pieceName, topicPrefix } from './names.ts'
@@ -71,7 +72,9 @@ test('a damaged page leaves the store with its pieces once its offsets are delet
   await draft.dropBelow(1_000)
   const trimmed = await commit(draft)
   for (const dropped of trimmed.dropped) await deleteDropped(archive, dropped)
-  await sweepOrphans(archive, trimmed)
+  const delay = new DeleteDelay(new ManualClock(), () => 0)
+  await sweepOrphans(archive, trimmed, delay)
+  await sweepOrphans(archive, trimmed, delay)
   expect([...store.objects.keys()].filter(name => name.endsWith('.log'))).toHaveLength(100)
 })
 

@@ -15,7 +15,7 @@ import { UnknownVersionError } from '../sealed-file.ts'
 import type { Archive } from './archive.ts'
 import { isUnreadable, newestManifest } from './catalog.ts'
 import { isPage, type Manifest, type Page, type Piece, type Span, spansOf } from './manifest.ts'
-import { indexName, pieceName, versionOfName } from './names.ts'
+import { idOfNotice, indexName, pieceName, versionOfName } from './names.ts'
 import { checkedBlocks } from './piece.ts'
 import { namesIn } from './sweep.ts'
 
@@ -117,7 +117,9 @@ async function findOrphans(archive: Archive, manifest: Manifest, sizes: Map<stri
     if (isUnreadable(error)) return [] // nobody knows what that page names
     throw error
   }
-  const count = [...sizes.keys()].filter(name => versionOfName(name) !== undefined).length
+  const count = [...sizes.keys()].filter(
+    name => versionOfName(name) !== undefined && !idOfNotice(name),
+  ).length
   const objects = count === 1 ? '1 object is' : `${count} objects are`
   const reason = `${objects} in no manifest, as during an upload or after a crash. The leader deletes such objects`
   return count > 0 ? [{ kind: 'note', reason } as const] : []

@@ -98,9 +98,15 @@ export async function listSnapshots(store: ObjectStore, prefix = 'clusters/'): P
 }
 
 /** Returns the parts of a cluster's newest complete snapshot of the key-value store, in order. */
-export async function findKvParts(store: ObjectStore, { name, clusterUuid }: SnapshotObject) {
+export async function findKvParts(
+  store: ObjectStore,
+  { name, clusterUuid }: SnapshotObject,
+  beforeMs = Infinity,
+) {
   const all = await listSnapshots(store, name.slice(0, name.lastIndexOf('/') + 1))
-  const newest = all.find(one => one.kind === 'kv' && one.clusterUuid === clusterUuid)
+  const newest = all.find(
+    one => one.kind === 'kv' && one.clusterUuid === clusterUuid && one.timeMs < beforeMs,
+  )
   if (!newest) return undefined
   return {
     timeMs: newest.timeMs,

@@ -44,6 +44,7 @@ const EMPTY: Inherited = {
   largestProducerId: -1,
   transactions: [],
   cleanedTo: 0,
+  cleaningTo: 0,
   lastHorizonMs: -1,
 }
 
@@ -55,12 +56,15 @@ export class Draft {
   isChanged = false
   readonly #wallMs: () => number
   readonly #base: Manifest | undefined
-  readonly #dropped: Omit<Dropped, 'atMs'>[] = []
+  readonly #dropped: Pick<Dropped, 'name' | 'takesPieces'>[] = []
   /** The first offsets of the pieces that this draft has written. */
   readonly #written = new Set<number>()
   #spans: (Page | Piece)[]
 
-  /** `base` is undefined for the first manifest. Its dropped objects are those that still exist. */
+  /**
+   * `base` is undefined for the first manifest. Its dropped objects are those that still exist. Its id is
+   * empty if it is not an object of the archive.
+   */
   constructor(archive: Archive, base: Manifest | undefined, id: string, wallMs: () => number) {
     this.archive = archive
     this.id = id
@@ -138,10 +142,10 @@ export class Draft {
     const { id, archive } = this
     const base = this.#base
     // The mark goes first, so that no mark is left without its manifest.
-    for (const name of base ? [markName(base.id), manifestName(base.id)] : [])
+    for (const name of base?.id ? [markName(base.id), manifestName(base.id)] : [])
       this.#dropped.push({ name, takesPieces: false })
     const atMs = Math.floor(this.#wallMs())
-    const dropped = [...(base?.dropped ?? []), ...this.#dropped.map(one => ({ ...one, atMs }))]
+    const dropped = [...(base?.dropped ?? []), ...this.#dropped.map(one => ({ ...one, atMs, waitedMs: 0 }))]
     const manifest = { ...this.fields, ...origin, id, writtenAtMs: atMs, pages, pieces, dropped }
     const bytes = formatManifest(manifest)
     await archive.put(manifestName(id), [bytes])

@@ -7,7 +7,8 @@
  *
  * Invariants:
  * - The pages and pieces of a manifest follow each other without a gap or an overlap, and end at `endOffset`.
- * - A manifest of version v names only objects of its predecessor, and objects with its own id.
+ * - A manifest of version v names only objects of its predecessor, and objects with its own id. Only an
+ *   adoption goes further back.
  * - A piece has the checksum of its index, and the index has those of the batches.
  *
  * Manifests and pages are sealed files; see `docs/formats/remote.md`.
@@ -79,8 +80,13 @@ const ManifestBody = message('RemoteManifest', {
     cleanedTo: int64,
     /** The time at which all tombstones below `cleanedTo` may go, or −1 if there are none. */
     lastHorizonMs: int64,
-    /** Objects that readers of earlier versions may still need, oldest first. A page may take its pieces. */
-    dropped: arrayOf({ name: string, atMs: int64, takesPieces: bool }),
+    /**
+     * Objects that wait for their deletion, oldest first. A page may take its pieces. `atMs` is only for
+     * people; `waitedMs` is the part of the delay that leaders have counted.
+     */
+    dropped: arrayOf({ name: string, atMs: int64, takesPieces: bool, waitedMs: int64.default(0).tagged(0) }),
+    /** As `cleanedTo`, but it includes a cleaning that is not finished. */
+    cleaningTo: int64.default(0).tagged(0),
   },
 })
 
@@ -100,6 +106,11 @@ export function isPage(span: Span): span is Page {
 /** Returns the pages and the pieces that a manifest lists itself, in the order of their offsets. */
 export function spansOf({ pages, pieces }: Manifest): (Page | Piece)[] {
   return [...pages, ...pieces]
+}
+
+/** Returns the end of the records that may have replaced older ones with their keys. */
+export function compactedBy({ cleanedTo, cleaningTo }: Manifest): number {
+  return Math.max(cleanedTo, cleaningTo)
 }
 
 /** Returns the span that adjacent spans cover together. */

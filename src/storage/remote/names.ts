@@ -7,6 +7,8 @@
  *       page-<first offset>.<id>       older pieces of the manifest
  *       manifest-<id>
  *       marks/<inverted id>            empty; says that the controller has accepted this manifest
+ *       marks/<inverted id>.purge      empty; a notice that the history up to this manifest will be purged
+ *       marks/0-hold                   empty; a cluster that has met another one asks it to delete nothing
  *
  * An id is `<version>-<random>`. All objects that one attempt at a version writes have the same id, and no
  * other attempt has it. So no object is ever overwritten. `docs/formats/remote.md` describes the objects.
@@ -21,6 +23,9 @@ interface Placed {
 
 export const TOPICS = 'topics/'
 export const MARKS = 'marks/'
+/** A listing of the marks begins with it. */
+export const HOLD = `${MARKS}0-hold`
+const NOTICE = '.purge'
 
 /** A mark has this number minus its version, so that a listing begins with the newest one. */
 const VERSION_MAX = 999_999_999_999_999
@@ -58,6 +63,10 @@ export function manifestName(id: string): string {
   return `manifest-${id}`
 }
 
+export function idOfManifest(name: string): string | undefined {
+  return /^manifest-(.+)$/.exec(name)?.[1]
+}
+
 export function markName(id: string): string {
   return `${MARKS}${VERSION_MAX - versionOfId(id)}-${id.split('-')[1]}`
 }
@@ -68,9 +77,17 @@ export function idOfMark(name: string): string | undefined {
   return match ? `${VERSION_MAX - Number(match[1])}-${match[2]}` : undefined
 }
 
+export function noticeName(id: string): string {
+  return markName(id) + NOTICE
+}
+
+export function idOfNotice(name: string): string | undefined {
+  return name.endsWith(NOTICE) ? idOfMark(name.slice(0, -NOTICE.length)) : undefined
+}
+
 /** Returns the version that wrote an object. Undefined if the name is not one of ours. */
 export function versionOfName(name: string): number | undefined {
-  const id = idOfMark(name) ?? OWN_NAME.exec(name)?.[1]
+  const id = idOfMark(name) ?? idOfNotice(name) ?? OWN_NAME.exec(name)?.[1]
   return id === undefined ? undefined : versionOfId(id)
 }
 

@@ -147,6 +147,7 @@ export class RemoteCleaning {
       if (piece.startOffset < progress.offset) throw new Error('another leader has merged pieces meanwhile')
       if (!hasRoomFor(piece)) return progress
       await this.#clean(draft, piece, progress)
+      draft.fields.cleaningTo = Math.max(draft.fields.cleaningTo, this.cleanedTo)
     }
     draft.fields.cleanedTo = this.cleanedTo
     draft.fields.lastHorizonMs = progress.lastHorizonMs

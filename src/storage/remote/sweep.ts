@@ -4,12 +4,14 @@
  *
  * The manifest must be accepted and marked, but need not be the newest. A later manifest adds only objects
  * with a later version. So an object that is not newer than this manifest, and that it does not name, is
- * never named again. This holds without a clock, and also on a deposed leader.
+ * never named again. This holds without a clock, and also on a deposed leader. An orphan still waits
+ * for the delay, because it may belong to a history that was given up, or to another cluster.
  */
 import { CorruptionError } from '../../base/disk.ts'
 import { isMissing } from '../../base/objects/object-store.ts'
 import { forEachConcurrently } from '../../base/semaphore.ts'
 import type { Archive } from './archive.ts'
+import type { DeleteDelay } from './delete-delay.ts'
 import type { Dropped, Manifest, Piece } from './manifest.ts'
 import {
   indexName,
@@ -39,25 +41,41 @@ export async function* namesIn(archive: Archive, manifest: Manifest): AsyncGener
     yield [one.name, ...(await piecesOf(archive, one)).flatMap(namesOfPiece)]
 }
 
-/**
- * Lists all objects, and deletes the orphans. Returns whether there are objects of later versions. If these
- * are orphans too, they can go only after another version.
- */
-export async function sweepOrphans(archive: Archive, manifest: Manifest | undefined): Promise<boolean> {
+export async function allNamesIn(archive: Archive, manifest: Manifest | undefined): Promise<Set<string>> {
   const named = new Set<string>()
   if (manifest)
     for await (const names of namesIn(archive, manifest)) for (const name of names) named.add(name)
+  return named
+}
+
+export interface Sweep {
+  /** Whether there are objects of later versions. If these are orphans, they need another version first. */
+  readonly hasLater: boolean
+  /** Whether orphans wait for their delay. */
+  readonly hasWaiting: boolean
+}
+
+/** Lists all objects, and deletes the orphans that an earlier sweep has found at least one delay ago. */
+export async function sweepOrphans(
+  archive: Archive,
+  manifest: Manifest | undefined,
+  delay: DeleteDelay,
+): Promise<Sweep> {
+  const named = await allNamesIn(archive, manifest)
   const marked = versionOfId(manifest?.id ?? '')
+  const waiting: { name: string }[] = []
   let hasLater = false
   for await (const names of archive.names()) {
     await forEachConcurrently(CONCURRENT_DELETES, names, async name => {
       const version = named.has(name) ? undefined : versionOfName(name)
       if (version === undefined) return
       if (version > marked) hasLater = true
-      else await archive.delete(name)
+      else if (delay.isOver(name)) await archive.delete(name)
+      else waiting.push({ name })
     })
   }
-  return hasLater
+  delay.track(waiting)
+  return { hasLater, hasWaiting: waiting.length > 0 }
 }
 
 function namesOfPiece(piece: Piece): string[] {

@@ -4,6 +4,8 @@
  * - No object is overwritten.
  * - After every change, the newest mark of a partition names only objects that exist. Their records are
  *   those of the log, without a gap, and all of them are decided.
+ * - No object of a partition is deleted within the delay after the newest mark has last needed it, or after
+ *   its purge has begun. An orphan counts from its arrival.
  * - In the end, the bucket has only what the manifests name.
  */
 import { readFetched } from '../../../src/client/fetched-records.ts'
@@ -18,6 +20,9 @@ import type { Witness, Witnessed } from './witness.ts'
 
 const prefixOf = ({ topic, topicId, index }: Witnessed) => `${names.topicPrefix(topic, topicId)}${index}/`
 
+/** The clocks of the machines run at different speeds. */
+const CLOCK_TOLERANCE = 0.95
+
 export class BucketWatch {
   readonly counts = { versions: 0, deletedObjects: 0, crossingTransactions: 0, compactedVersions: 0 }
   readonly #bucket: MemoryObjectStore
@@ -26,6 +31,11 @@ export class BucketWatch {
   /** The names of the objects that the manifests need, by the ids of those whose records were checked. */
   readonly #needed = new Map<string, string[]>()
   readonly #arrivals = new Map<string, number>()
+  /** The newest mark of each partition so far. */
+  readonly #newest = new Map<Witnessed, string>()
+  /** The last time at which a newest mark that needed an object was replaced. */
+  readonly #releases = new Map<string, number>()
+  readonly #firstArrivals = new Map<string, number>()
 
   constructor(bucket: MemoryObjectStore, witness: Witness, fail: (text: string) => void) {
     this.#bucket = bucket
@@ -57,13 +67,40 @@ export class BucketWatch {
 
   #onChange({ method, name }: StoreCall): void {
     if (method === 'put') this.#arrivals.set(name, this.#witness.clock.mono())
+    if (method === 'put' && !this.#firstArrivals.has(name))
+      this.#firstArrivals.set(name, this.#witness.clock.mono())
     const [overwritten] = this.#bucket.overwritten
     if (overwritten) this.#fail(`${overwritten} was overwritten`)
     const seen = this.#witness.all.find(one => name.startsWith(prefixOf(one)))
     if (!seen || (method === 'put' && !name.includes(names.MARKS))) return
     if (method === 'delete') this.counts.deletedObjects++
     this.#witness.noteOffsets()
-    this.#checkNewest(seen).catch(error => this.#fail(`after the ${method} of ${name}: ${error.message}`))
+    const own = name.slice(prefixOf(seen).length)
+    const timing = method === 'put' ? this.#noteMark(seen, own) : this.#checkDelay(seen, own)
+    Promise.all([timing, this.#checkNewest(seen)]).catch(error =>
+      this.#fail(`after the ${method} of ${name}: ${error.message}`),
+    )
+  }
+
+  async #noteMark(seen: Witnessed, name: string): Promise<void> {
+    const [id, last] = [names.idOfMark(name), this.#newest.get(seen)]
+    if (!id || names.versionOfId(id) <= names.versionOfId(last ?? '')) return
+    this.#newest.set(seen, id)
+    if (!last || names.versionOfId(last) <= seen.purged.version) return
+    for (const one of this.#needed.get(last) ?? [])
+      this.#releases.set(prefixOf(seen) + one, this.#witness.clock.mono())
+  }
+
+  async #checkDelay(seen: Witnessed, name: string): Promise<void> {
+    const [path, version] = [prefixOf(seen) + name, names.versionOfName(name)]
+    if (version === undefined || names.idOfNotice(name)) return // holds and notices have no data
+    const purge = seen.purges.find(one => version <= one.version)
+    const wasLast = purge && this.#needed.get(purge.manifest)?.includes(name)
+    const releasedAt = this.#releases.get(path) ?? this.#firstArrivals.get(path) ?? -Infinity
+    const since = wasLast ? purge.atMs : Math.min(releasedAt, purge?.atMs ?? Infinity)
+    const waitedMs = this.#witness.clock.mono() - since
+    if (waitedMs < this.#witness.deleteDelayMs * CLOCK_TOLERANCE)
+      throw new Error(`it has waited for only ${waitedMs} of ${this.#witness.deleteDelayMs} ms`)
   }
 
   async #checkNewest(seen: Witnessed): Promise<void> {

@@ -31,6 +31,8 @@ export class Witnessed {
   highestEpoch = 0
   /** The versions up to this one belong to a purge, which has begun at that time. */
   purged = { version: 0, atMs: Infinity }
+  /** All purges so far, each with the last manifest before it. */
+  readonly purges: { version: number; atMs: number; manifest: string }[] = []
   /** The acknowledged deletions, each with the newest leader epoch at that time. */
   readonly trims: { offset: number; epoch: number }[] = []
   /** The limits of retention that a replica has had, by their text. */
@@ -49,6 +51,8 @@ export class Witness {
   readonly clock: Clock
   /** The names of the topics that it watches. */
   readonly topics: readonly string[]
+  /** The shortest delay with which a broker has started. */
+  deleteDelayMs = Infinity
   /** The last process of each node. One that stops still works for a while. */
   readonly #brokers = new Map<number, Cluster>()
   readonly #fail: (text: string) => void
@@ -76,7 +80,8 @@ export class Witness {
   }
 
   /** Begins to watch a broker that has started. */
-  attach({ context: { cluster } }: Broker): void {
+  attach({ context: { cluster, config } }: Broker): void {
+    this.deleteDelayMs = Math.min(this.deleteDelayMs, config.value('loggerhead.remote.delete.delay.ms'))
     this.#brokers.set(cluster.nodeId, cluster)
     for (const partition of cluster.partitions) this.#watch(partition)
     this.#notePurges(cluster)
@@ -129,7 +134,9 @@ export class Witness {
     for (const seen of this.#partitions.values()) {
       const purge = metadata.tiers.purges.get(seen.topicId)
       const version = purge ? (purge.versions?.[seen.index] ?? Infinity) : 0
-      if (version > seen.purged.version) seen.purged = { version, atMs: this.clock.mono() }
+      if (version <= seen.purged.version) continue
+      seen.purged = { version, atMs: this.clock.mono() }
+      seen.purges.push({ ...seen.purged, manifest: purge?.manifests?.[seen.index] ?? '' })
     }
   }
 

@@ -35,7 +35,7 @@ export const tierSettings = {
   'loggerhead.remote.delete.delay.ms': long(3_600_000, {
     min: 1,
     mustAgree: true,
-    doc: 'Time for which an object stays in the bucket after its records have expired or were replaced, for those who still read it.',
+    doc: 'Time for which an object stays in the bucket after it was deleted, has expired or was replaced. The deletion can be undone until then.',
   }),
   'loggerhead.remote.piece.bytes': int(32 << 20, {
     min: 1_024,

@@ -13,14 +13,16 @@ import type { Terminal } from '../../terminal.ts'
 
 interface AdoptOptions extends ClusterOptions {
   force?: boolean
+  discard?: boolean
   yes?: boolean
 }
 
 const WARNING = [
   'This cluster will upload to its bucket, and delete objects there.',
-  'The cluster that it was copied from must be gone for good. If both run, they destroy the history.',
+  'The cluster that it was copied from must be gone for good. If it runs again, it can no longer upload.',
 ]
 const FORCE_WARNING = 'With --force, records are deleted for good if the brokers and the bucket disagree.'
+const DISCARD_WARNING = 'With --discard, all records that the other cluster has uploaded are deleted.'
 const DONE = [
   'This cluster writes to its bucket now.',
   'Topics that are newer than the copy are only in the bucket: see loggerhead remote list and loggerhead remote restore',
@@ -29,6 +31,7 @@ const REFUSED = [
   'If an object is missing, check loggerhead.remote.url of the brokers.',
   'Save the records that you need: loggerhead consume reads those of the brokers, and loggerhead remote dump those of the bucket.',
   'Then give them up with: loggerhead remote adopt --force',
+  'If the other cluster was a clone whose records you do not want, run: loggerhead remote adopt --discard',
 ]
 
 export function registerAdopt(remote: Command, terminal: Terminal): void {
@@ -36,6 +39,7 @@ export function registerAdopt(remote: Command, terminal: Terminal): void {
     remote
       .command('adopt')
       .description('let a restored or copied cluster write to the bucket of its original, which is gone')
+      .option('--discard', "keep only this cluster's records, and give up those that a clone has uploaded")
       .option('--force', 'go on even if records of the brokers or of the bucket are lost')
       .option('--yes', 'do not ask'),
   ).action((options: AdoptOptions) =>
@@ -44,14 +48,18 @@ export function registerAdopt(remote: Command, terminal: Terminal): void {
 }
 
 async function adopt(client: KafkaClient, terminal: Terminal, options: AdoptOptions): Promise<void> {
-  const warning = options.force ? [...WARNING, FORCE_WARNING] : WARNING
+  const warning = [...WARNING]
+  if (options.force) warning.push(FORCE_WARNING)
+  if (options.discard) warning.push(DISCARD_WARNING)
   if (!(await isConfirmed(terminal, options, warning, 'Is the original gone?'))) return
   const progress = new Progress(terminal, client.clock)
   const onProgress = (done: number, total: number) =>
     progress.show(() => ({ name: 'adopting', done, total, amountText: partitionsText }))
-  const adopted = await adoptBucket(client, { isForced: options.force, onProgress }).finally(() =>
-    progress.end(),
-  )
+  const adopted = await adoptBucket(client, {
+    isForced: options.force,
+    discards: options.discard,
+    onProgress,
+  }).finally(() => progress.end())
   const rows = adopted.map(({ topic, partition, outcome }) =>
     outcome instanceof KafkaError
       ? { topic, partition, error: outcome.error, message: outcome.message }

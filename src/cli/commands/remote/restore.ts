@@ -7,11 +7,12 @@ import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { KV_TOPIC } from '../../../kv/region/region-log.ts'
 import { findKvParts } from '../../../storage/remote/cluster-snapshot.ts'
 import { type ClusterOptions, withClient, withClusterOptions } from '../../connect/cluster-options.ts'
-import { InputError } from '../../failure.ts'
+import { InputError, UsageError } from '../../failure.ts'
 import { parseCount } from '../../numbers.ts'
 import { Progress } from '../../output/progress.ts'
 import { printResult } from '../../output/results.ts'
 import { bytesText, timeText } from '../../output/table.ts'
+import { parseTime } from '../../records/time-text.ts'
 import { collect, parsePair } from '../../repeated.ts'
 import type { Report, Snapshot } from '../../restore/plan.ts'
 import { restoreCluster } from '../../restore/restore.ts'
@@ -24,6 +25,9 @@ interface RestoreOptions extends StoreOptions, ClusterOptions {
   topicConfig: string[]
   skipDamaged?: boolean
   kvFile?: string
+  as?: string
+  undelete?: boolean
+  before?: string
 }
 
 const HEADINGS = { restored: 'Restored:', lost: 'Lost:', notes: 'Note:', problems: 'Not restored:' }
@@ -35,7 +39,7 @@ must reach both. They may be the same. After a failure, run it again: it goes on
 export function registerRestore(remote: Command, terminal: Terminal): void {
   const command = remote
     .command('restore')
-    .description('bring the topics of a lost cluster back from its store')
+    .description('bring the topics of a lost cluster, or deleted records, back from the store')
   withClusterOptions(withStoreOptions(command))
     .option('--snapshot <name>', 'the snapshot to use, if the store has several clusters')
     .option(
@@ -43,6 +47,9 @@ export function registerRestore(remote: Command, terminal: Terminal): void {
       'the number of replicas of each partition (default: as before, if possible)',
     )
     .option('--topic-config <name=value>', 'a setting for all restored topics; may be repeated', collect, [])
+    .option('--as <name>', 'a new name for the one topic that --topic names')
+    .option('--undelete', 'include deleted, expired and compacted records that the store still has')
+    .option('--before <time>', 'ignore what was written to the store from this time on, such as -10m')
     .option('--skip-damaged', 'give up the records of missing or damaged objects')
     .option('--kv-file <file>', 'save the snapshot of the key-value store here, for loggerhead kv restore')
     .addHelpText('after', help)
@@ -73,11 +80,20 @@ async function restore(
   options: RestoreOptions,
   terminal: Terminal,
 ): Promise<void> {
+  if (options.as !== undefined && options.topic.length !== 1)
+    throw new UsageError('--as needs exactly one --topic')
+  const beforeMs =
+    options.before === undefined ? undefined : parseTime(options.before, parts.client.clock.wall())
+  if (options.before !== undefined && beforeMs === undefined)
+    throw new UsageError(`--before ${options.before} is not a time, such as -10m or 2026-01-31T12:00:00Z`)
   const progress = new Progress(terminal, parts.client.clock)
   const { snapshot, ...report } = await restoreCluster({
     ...parts,
     topics: options.topic,
     snapshot: options.snapshot,
+    newName: options.as,
+    undeletes: options.undelete,
+    beforeMs,
     skipsDamage: options.skipDamaged,
     configs: new Map(options.topicConfig.map(pair => parsePair(pair, '--topic-config'))),
     replicationFactor:
@@ -85,7 +101,7 @@ async function restore(
     onProgress: (done, total) =>
       progress.show(() => ({ name: 'copying', done, total, amountText: bytesText })),
   }).finally(() => progress.end())
-  await saveKv(parts.source, snapshot, options, report)
+  await saveKv(parts.source, snapshot, { ...options, beforeMs }, report)
   await printResult(terminal, options, { snapshot: snapshot?.name ?? null, ...report }, () =>
     Object.entries(HEADINGS).flatMap(([list, heading]) => {
       const lines = report[list as keyof Report].map(line => `  ${line}`)
@@ -98,7 +114,7 @@ async function restore(
 async function saveKv(
   source: ObjectStore,
   snapshot: Snapshot | undefined,
-  { kvFile, topic }: RestoreOptions,
+  { kvFile, topic, beforeMs }: RestoreOptions & { beforeMs: number | undefined },
   report: Report,
 ): Promise<void> {
   if (
@@ -106,7 +122,7 @@ async function saveKv(
     (topic.length > 0 || !snapshot?.internalTopics.some(({ name }) => name === KV_TOPIC))
   )
     return
-  const found = snapshot && (await findKvParts(source, snapshot))
+  const found = snapshot && (await findKvParts(source, snapshot, beforeMs))
   if (!found) {
     report.lost.push(
       'the key-value store and all that is kept in it; only loggerhead.remote.copy.secrets=true copies it',

@@ -1,0 +1,70 @@
+/**
+ * Reads the marks of a partition. They are all that two clusters with the same topic ids, such as a broker
+ * and a clone of its disk, can know of each other.
+ *
+ * A mark is put only after a controller has accepted its manifest. So a mark that is at least as new as a
+ * cluster's own, and is not its own, proves that there is another cluster: a rival.
+ */
+import { isMissing, PAGE_OBJECTS } from '../../base/objects/object-store.ts'
+import type { Archive } from './archive.ts'
+import { HOLD, idOfMark, idOfNotice, MARKS, manifestName, versionOfName } from './names.ts'
+
+export interface Marks {
+  /** The ids of the marked manifests, newest first. */
+  readonly ids: readonly string[]
+  /** The ids of the manifests whose purge is announced. */
+  readonly purged: readonly string[]
+  /** Whether a cluster has asked that nothing be deleted. */
+  readonly isHeld: boolean
+}
+
+/** Enough for a cluster whose own mark is the newest. */
+const FIRST_PAGE_OBJECTS = 8
+
+/** Lists the marks from a version on. */
+export async function listMarks({ store, prefix }: Archive, fromVersion = 0): Promise<Marks> {
+  const names: string[] = []
+  const isWanted = (name: string) => (versionOfName(name) ?? Infinity) >= fromVersion
+  for (let limit = FIRST_PAGE_OBJECTS, after: string | undefined; ; limit = PAGE_OBJECTS) {
+    const page = await store.list(prefix + MARKS, limit, after)
+    const wanted = page.map(({ name }) => name.slice(prefix.length)).filter(isWanted)
+    names.push(...wanted)
+    if (wanted.length < limit) break
+    after = page.at(-1)!.name
+  }
+  return {
+    ids: names.flatMap(name => idOfMark(name) ?? []),
+    purged: names.flatMap(name => idOfNotice(name) ?? []),
+    isHeld: names.includes(HOLD),
+  }
+}
+
+/** Asks the store, and not the cache, whether it has a manifest. */
+function hasManifest(archive: Archive, id: string): Promise<boolean> {
+  return archive.store.get(archive.prefix + manifestName(id)).then(
+    () => true,
+    error => (isMissing(error) ? false : Promise.reject(error)),
+  )
+}
+
+/** What a cluster knows of its own writes to a partition. */
+export interface OwnHistory {
+  /** The last manifest that its controller has accepted, or '' if there is none, or it was purged. */
+  readonly manifest: string
+  /** Marks below this version are no rivals. */
+  readonly fromVersion: number
+}
+
+/** Lists the marks that matter to a cluster. `rival` is the newest one of another cluster. */
+export async function findRival(
+  archive: Archive,
+  own: OwnHistory,
+): Promise<Marks & { rival: string | undefined }> {
+  const marks = await listMarks(archive, own.fromVersion)
+  for (const id of marks.ids) {
+    // A mark may arrive after its purge. Its manifest is gone then.
+    if (id !== own.manifest && (own.manifest !== '' || (await hasManifest(archive, id))))
+      return { ...marks, rival: id }
+  }
+  return { ...marks, rival: undefined }
+}
