@@ -215,6 +215,7 @@ export class KafkaClient {
     const answer = await this.ask(Metadata, {
       topics: topics?.map(name => ({ name })) ?? null,
       allowAutoTopicCreation: allowCreate,
+      includeServiceLogs: topics === null,
     })
     requireSuccess(answer.errorCode)
     return this.view.update(answer)

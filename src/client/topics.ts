@@ -61,11 +61,17 @@ export async function createTopics(
   }))
 }
 
-export async function deleteTopics(client: KafkaClient, names: readonly string[]): Promise<TopicOutcome[]> {
+/** `isConfirmed` also deletes `_schemas`, and the log of a service that cannot open it. */
+export async function deleteTopics(
+  client: KafkaClient,
+  names: readonly string[],
+  { isConfirmed = false } = {},
+): Promise<TopicOutcome[]> {
   const controller = await client.toController()
   const answer = await controller.request(DeleteTopics, {
     topics: names.map(name => ({ name, topicId: ZERO_UUID })),
     topicNames: names,
+    isConfirmed,
     timeoutMs: client.timeoutMs,
   })
   return answer.responses.map(({ name, topicId, errorCode, errorMessage }) => ({

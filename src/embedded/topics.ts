@@ -99,6 +99,7 @@ export async function createTopicsThere(
 export async function deleteTopic(nodes: Nodes, name: string): Promise<void> {
   const topic = nodes.newest.cluster.metadata.findTopic(name)
   if (!topic) throw new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', `there is no topic ${name}`)
+  nodes.newest.internalTopics.requireDeletable(topic, true)
   await nodes.onController(context => deleteTopicsThere(context, [topic]))
 }
 

@@ -201,6 +201,12 @@ export class SimulatedCluster {
     return (await this.ask(askedNode, CreateTopics, { topics: [topic], timeoutMs })).topics[0]!
   }
 
+  /** Deletes a topic on the controller, also one that no client may delete. */
+  async deleteTopic(name: string): Promise<void> {
+    const { cluster } = this.brokers.values().find(({ context }) => context.cluster.isController)!.context
+    await cluster.admin.deleteTopic(cluster.metadata.findTopic(name)!)
+  }
+
   /** Writes one record without a key for each value. */
   async produce(topic: string, values: readonly (string | Buffer)[], partition = 0): Promise<void> {
     const { client } = this

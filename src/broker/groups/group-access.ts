@@ -94,7 +94,8 @@ export function viewerOf({ broker, session: { user, clientHost, isInternal } }: 
   const asking = { broker, session: { user, clientHost, isInternal } }
   return {
     name: broker.authorizer ? JSON.stringify(asking.session) : '',
-    maySee: topic => isAllowedOnTopic(asking, Operation.DESCRIBE, topic),
+    maySee: topic =>
+      !broker.internalTopics.isServiceLog(topic) && isAllowedOnTopic(asking, Operation.DESCRIBE, topic),
   }
 }
 

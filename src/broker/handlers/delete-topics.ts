@@ -18,6 +18,7 @@ import { wireErrorOf } from '../requests/wire-error.ts'
 export const deleteTopics = handler(DeleteTopics, {
   versions: [1, 6],
   isForController: true,
+  notes: 'The logs of services, `_schemas` and `__share_group_state` are refused with POLICY_VIOLATION.',
   async handle(request, context) {
     const { cluster, agreement, throttle } = context.broker
     const wanted: Wanted[] =
@@ -31,7 +32,9 @@ export const deleteTopics = handler(DeleteTopics, {
     }
     const charge = throttle.mutations(context, context.version >= STRICT_SINCE)
     const { clear, refused } = sort(wanted, cluster)
-    const deleted = await budgetOf(context).startEach(clear, topic => deleteOne(topic, context, charge.take))
+    const deleted = await budgetOf(context).startEach(clear, topic =>
+      deleteOne(topic, request.isConfirmed, context, charge.take),
+    )
     return { responses: [...refused, ...deleted], throttleTimeMs: charge.settle() }
   },
 })
@@ -87,7 +90,8 @@ function sort(
 
 async function deleteOne(
   { name, topicId }: Wanted,
-  { broker }: RequestContext,
+  isConfirmed: boolean,
+  { broker, session }: RequestContext,
   charge: Charge,
 ): Promise<DeletableTopicResult> {
   const { cluster } = broker
@@ -97,7 +101,7 @@ async function deleteOne(
       if (name === null) throw new KafkaError('UNKNOWN_TOPIC_ID', `there is no topic with the id ${topicId}`)
       throw new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', `there is no topic '${name}'`)
     }
-    broker.internalTopics.requireDeletable(topic.name)
+    if (!session.isInternal) broker.internalTopics.requireDeletable(topic, isConfirmed)
     charge(topic.partitions.length)
     await cluster.admin.deleteTopic(topic)
     return { name: topic.name, topicId: topic.topicId, errorCode: 0 }

@@ -3,7 +3,7 @@
  * each page is limited.
  *
  * The cursor tells where the next page begins. This can be in the middle of a topic. If the request names no
- * topics, all topics are returned.
+ * topics, all topics are returned but the logs of services.
  */
 
 import { nodesOf, type TopicImage } from '../../cluster/metadata/metadata.ts'
@@ -70,7 +70,9 @@ type Topic = ResponseOf<typeof DescribeTopicPartitions>['topics'][number]
 function namesFrom({ topics, cursor }: Request, context: RequestContext): Iterable<string> | undefined {
   const first = cursor?.topicName ?? ''
   if (cursor && cursor.partitionIndex < 0) return undefined
-  if (topics.length === 0) return context.broker.cluster.metadata.topicNamesFrom(first)
+  const { cluster, internalTopics } = context.broker
+  if (topics.length === 0)
+    return cluster.metadata.topicNamesFrom(first).filter(name => !internalTopics.isServiceLog(name))
   const names = new Set(topics.map(({ name }) => name).filter(name => name >= first))
   if (cursor && !names.has(cursor.topicName)) return undefined
   return [...names].sort()

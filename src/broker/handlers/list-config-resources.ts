@@ -4,23 +4,24 @@
  *
  * v0 lists only client metrics subscriptions (KIP-1142).
  */
-import { ConfigResource, type Metadata } from '../../cluster/metadata/metadata.ts'
+
+import { ConfigResource } from '../../cluster/metadata/metadata.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ListConfigResources } from '../../protocol/messages/list-config-resources.ts'
+import type { BrokerContext } from '../context.ts'
 import { handler } from '../requests/handler.ts'
 
 export const listConfigResources = handler(ListConfigResources, {
   versions: [0, 1],
   kind: 'query',
   handle({ resourceTypes }, { version, broker }) {
-    const { cluster } = broker
     const known: readonly number[] = version === 0 ? [ConfigResource.CLIENT_METRICS] : ALL
     if (resourceTypes.some(type => !known.includes(type))) {
       return { errorCode: ErrorCode.UNSUPPORTED_VERSION, configResources: [] }
     }
     const wanted = resourceTypes.length > 0 ? known.filter(type => resourceTypes.includes(type)) : known
     const configResources = wanted.flatMap(resourceType =>
-      Array.from(namesOf(resourceType, cluster.metadata, cluster.nodeId), resourceName => ({
+      Array.from(namesOf(resourceType, broker), resourceName => ({
         resourceName,
         resourceType,
       })),
@@ -33,8 +34,10 @@ const { GROUP, CLIENT_METRICS, BROKER_LOGGER, BROKER, TOPIC } = ConfigResource
 /** The resource types, in the order of Kafka's response. */
 const ALL: readonly number[] = [GROUP, CLIENT_METRICS, BROKER_LOGGER, BROKER, TOPIC]
 
-function namesOf(type: number, metadata: Metadata, nodeId: number): Iterable<string> {
+function namesOf(type: number, { cluster, internalTopics }: BrokerContext): Iterable<string> {
+  const { metadata, nodeId } = cluster
   if (type === BROKER || type === BROKER_LOGGER) return [String(nodeId)]
-  if (type === TOPIC) return Array.from(metadata.topics, ({ name }) => name)
+  if (type === TOPIC)
+    return Array.from(metadata.topics, ({ name }) => name).filter(name => !internalTopics.isServiceLog(name))
   return metadata.resourcesOf(type)
 }

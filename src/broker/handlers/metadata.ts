@@ -39,7 +39,8 @@ import { wireErrorOf } from '../requests/wire-error.ts'
 export const metadata = handler(Metadata, {
   versions: [0, 13],
   kind: 'query',
-  notes: 'When a request creates a topic, the response already contains its leaders.',
+  notes:
+    'When a request creates a topic, the response already contains its leaders. The list of all topics leaves out the logs of services.',
   encodesParts: true,
   async handle(request, context) {
     const { broker, version } = context
@@ -69,13 +70,14 @@ const TOPICS_PER_STEP = 256
 
 type Request = RequestOf<typeof Metadata>
 
-/** Returns all topics that the client may see. */
-async function findAll(context: RequestContext): Promise<TopicImage[]> {
-  const { cluster } = context.broker
+/** Returns all topics that the client may see. A pattern that matched a service's log would fail to read it. */
+async function findAll({ includeServiceLogs }: Request, context: RequestContext): Promise<TopicImage[]> {
+  const { cluster, internalTopics } = context.broker
   const visible: TopicImage[] = []
   let count = 0
   for (const known of [...cluster.metadata.topics]) {
     if (++count % TOPICS_PER_STEP === 0) await budgetOf(context).pause()
+    if (!includeServiceLogs && internalTopics.isServiceLog(known.name)) continue
     const topic = isAllowedOnTopic(context, DESCRIBE, known.name) && (await cluster.whenUsable(known))
     if (topic) visible.push(topic)
   }
@@ -84,7 +86,7 @@ async function findAll(context: RequestContext): Promise<TopicImage[]> {
 
 async function findTopics(request: Request, context: RequestContext): Promise<WantedTopic[]> {
   if (request.topics === null || (context.version === 0 && request.topics.length === 0))
-    return findAll(context)
+    return findAll(request, context)
   const wanted = request.topics
   if (context.version < IDS_SINCE && wanted.some(one => one.name === null || one.topicId !== ZERO_UUID)) {
     return wanted.map(({ name, topicId }) =>

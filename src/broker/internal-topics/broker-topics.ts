@@ -48,6 +48,7 @@ const SHARE_FACTOR = 'share.coordinator.state.topic.replication.factor'
 /** The coordinator deletes old records itself. Retention or compaction would destroy the states. */
 export const shareStateTopic: InternalTopic = {
   name: SHARE_STATE_TOPIC,
+  need: 'all queues would stop; to remove one, run loggerhead group delete',
   placement: 'some brokers',
   clients: 'as in Kafka',
   hasOwnCounters: true,

@@ -46,6 +46,8 @@ export interface InternalTopic<Machine extends StateMachine = StateMachine> {
    * the topic or the broker change neither.
    */
   readonly clients: 'as in Kafka' | 'administrators'
+  /** Why DeleteTopics refuses a topic that Kafka would delete. It refuses those for administrators anyway. */
+  readonly need?: string
   /**
    * Returns the shape of the topic, when it is first needed. `hosts` is the number of machines with brokers.
    * Without this, the name is only reserved.

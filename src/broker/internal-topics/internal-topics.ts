@@ -6,6 +6,7 @@
  *
  *     topic id (16 bytes) │ partition (4) │ request of `PartitionReplicatedLog`
  */
+
 import { assert } from '../../base/assert.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Owner } from '../../base/owner-quota.ts'
@@ -20,6 +21,7 @@ import {
 } from '../../cluster/partitions/partition-replicated-log.ts'
 import { identityOf } from '../../cluster/partitions/partitions.ts'
 import { KafkaError } from '../../protocol/errors.ts'
+import { SCHEMAS_TOPIC } from '../../protocol/internal/topic-names.ts'
 import type { Config } from '../settings/load.ts'
 import type { TopicCreation, WantedTopic } from '../topic-creation.ts'
 import type { InternalTopic } from './internal-topic.ts'
@@ -27,6 +29,10 @@ import { configsOf, findInternal, levelOf, type TopicTable } from './topic-table
 
 const TOPIC_ID_BYTES = 16
 const ADDRESS_BYTES = TOPIC_ID_BYTES + 4
+
+const HAS_SCHEMAS = `it has all schemas of the registry; to give them up, run loggerhead topic delete ${SCHEMAS_TOPIC}`
+const IS_SERVICE_LOG =
+  'it is the log of a service; delete a bucket, a volume, a file system or a subscription through its own API'
 
 /** The part of the broker that keeps its state in an internal topic. */
 export interface TopicOwner {
@@ -79,10 +85,35 @@ export class InternalTopics {
     return this.find(name) !== undefined
   }
 
-  /** Throws POLICY_VIOLATION if the owner of a topic cannot do without it. */
-  requireDeletable(name: string): void {
-    const need = this.#owners.get(name)?.findNeed?.()
-    if (need) throw new KafkaError('POLICY_VIOLATION', `${name} cannot be deleted: ${need}`)
+  /**
+   * Returns whether a topic is the log of a service, which Kafka does not have. Lists of all topics leave it
+   * out. Below its feature level, a user may own the name.
+   */
+  isServiceLog(name: string): boolean {
+    const topic = this.find(name)
+    return (
+      topic?.clients === 'administrators' && this.#options.cluster.metadata.featureLevel >= levelOf(topic)
+    )
+  }
+
+  /** Throws POLICY_VIOLATION unless a client may delete a topic. For `isConfirmed`, see `DeleteTopics`. */
+  requireDeletable(topic: TopicImage, isConfirmed: boolean): void {
+    const need = this.#findNeed(topic, isConfirmed)
+    if (need) throw new KafkaError('POLICY_VIOLATION', `${topic.name} cannot be deleted: ${need}`)
+  }
+
+  #findNeed(topic: TopicImage, isConfirmed: boolean): string | undefined {
+    const { name, partitions } = topic
+    if (name === SCHEMAS_TOPIC) return isConfirmed ? undefined : HAS_SCHEMAS
+    const owner = this.#owners.get(name)
+    if (owner?.findNeed) return owner.findNeed()
+    if (!this.isServiceLog(name)) return this.find(name)?.need
+    // A service cannot delete what it cannot open, and the name would be taken for good.
+    const isUnavailable = partitions.every((_, index) => {
+      const { leaderId, inSync } = this.#options.cluster.leadershipOf(topic, index)
+      return leaderId < 0 || inSync.length === 0
+    })
+    return isConfirmed && isUnavailable ? undefined : IS_SERVICE_LOG
   }
 
   /** Names the one owner of a topic. This must happen in the turn in which this object was created. */

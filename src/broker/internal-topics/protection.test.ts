@@ -125,7 +125,8 @@ test("rights on all topics are not enough to delete the brokers' state, or to ch
         'CLUSTER_AUTHORIZATION_FAILED',
       ])
       await scene.createTopic('__consumer_offsets')
-      const errors = async () => (await deleteTopics(ann, names)).map(({ error }) => error?.error)
+      const errors = async () =>
+        (await deleteTopics(ann, names, { isConfirmed: true })).map(({ error }) => error?.error)
       expect(await errors()).toEqual(['TOPIC_AUTHORIZATION_FAILED', 'TOPIC_AUTHORIZATION_FAILED'])
       await scene.grant({ ann: ['ALTER CLUSTER'] })
       expect(await errors()).toEqual([undefined, undefined])

@@ -1,6 +1,6 @@
 /**
  * The log of a service in an ordinary topic: its first partition. Unlike with an internal topic, other
- * programs may write there too, administrators may delete the topic, and a broker needs no replica to read
+ * programs may write there too, an operator may delete the topic, and a broker needs no replica to read
  * it. `partition-shared-log` implements it.
  *
  * Invariants:

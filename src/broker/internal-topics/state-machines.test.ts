@@ -3,7 +3,6 @@
  */
 import { expect, test } from 'vitest'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
-import { deleteTopics } from '../../client/topics.ts'
 import { FeatureLevel, OWN_LEVELS } from '../../cluster/metadata/feature-level.ts'
 import { ConfigResource } from '../../cluster/metadata/metadata.ts'
 import type { Replay, ReplicatedLog } from '../../cluster/partitions/replicated-log.ts'
@@ -124,7 +123,7 @@ test('a deleted topic closes its machines, and the next use begins with empty on
   play(async cluster => {
     const old = await allOf(cluster)
     await old[0]!.add('old')
-    await deleteTopics(cluster.client, [TOPIC])
+    await cluster.deleteTopic(TOPIC)
     await cluster.pause(1_000)
     for (const { events } of old) expect(events.filter(event => event === 'close')).toHaveLength(1)
     const machine = await machineOf(cluster, 2)
@@ -138,7 +137,7 @@ test('no machine stays open after its topic was deleted, not even on the leader'
   return play(
     async cluster => {
       await (await allOf(cluster))[0]!.add('old')
-      await deleteTopics(cluster.client, [TOPIC])
+      await cluster.deleteTopic(TOPIC)
       await cluster.pause(1_000)
       expect(opened.filter(({ events }) => !events.includes('close'))).toHaveLength(0)
     },
@@ -206,7 +205,7 @@ test('a topic that a client has created before its level is not trusted, and hol
       const clusters = Array.from(cluster.brokers.values(), ({ context }) => context.cluster)
       const upgrade = () => clusters.find(one => one.isController)!.admin.raiseLevel(OWN_LEVELS.newest, false)
       await expect(upgrade()).rejects.toThrow('use the topic name __notes themselves')
-      await deleteTopics(cluster.client, [TOPIC])
+      await cluster.deleteTopic(TOPIC)
       await upgrade()
       await (await machineOf(cluster, 1)).add('a')
     },
@@ -285,7 +284,7 @@ test('a replay refuses a log that has lost its beginning, and retention is off e
 test('a caller of a machine whose topic is deleted does not wait for a leader', () =>
   play(async cluster => {
     const { log } = await machineOf(cluster, 1)
-    await deleteTopics(cluster.client, [TOPIC])
+    await cluster.deleteTopic(TOPIC)
     const began = cluster.client.clock.mono()
     await expect(log.readIndex()).rejects.toMatchObject({ error: 'LEADER_NOT_AVAILABLE' })
     expect(cluster.client.clock.mono() - began).toBeLessThan(100)

@@ -194,7 +194,7 @@ describe('on one broker', () => {
     QueueScene.play({ settings: { 'share.coordinator.state.topic.num.partitions': 1 } }, async scene => {
       const a = await scene.worker('a')
       await scene.produce(2)
-      await deleteTopics(scene.cluster.client, [SHARE_STATE_TOPIC])
+      await scene.cluster.deleteTopic(SHARE_STATE_TOPIC)
       const { clock } = scene.cluster.client
       const begun = clock.mono()
       expect(await a.fetch(1, 3_000)).toBe('UNKNOWN_TOPIC_OR_PARTITION')

@@ -83,7 +83,11 @@ export async function readPlaces(
     const moving = new Map((await findMoving(client)).map(one => [keyOf(one), targetOf(one)]))
     // Another broker may not have replayed the end of a move yet.
     const controller = await client.toController()
-    const answer = await controller.request(Metadata, { topics: null, allowAutoTopicCreation: false })
+    const answer = await controller.request(Metadata, {
+      topics: null,
+      allowAutoTopicCreation: false,
+      includeServiceLogs: true,
+    })
     const after = new Map(partitionsOf(client.view.update(answer)).map(one => [keyOf(one), one]))
     unsettled = unsettled.flatMap(before => {
       const key = keyOf(before)

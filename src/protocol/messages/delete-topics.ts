@@ -2,8 +2,10 @@
 import {
   api,
   arrayOf,
+  bool,
   int16,
   int32,
+  OWN_TAGS,
   type RequestOf,
   type ResponseOf,
   string,
@@ -20,6 +22,8 @@ export const DeleteTopics = api(20, 'DeleteTopics', {
       .default([]),
     topicNames: arrayOf(string).until(5).default([]),
     timeoutMs: int32,
+    /** Loggerhead's own: a person knows that these topics hold the state of a service. */
+    isConfirmed: bool.since(4).tagged(OWN_TAGS),
   },
   response: {
     throttleTimeMs: int32.default(0),

@@ -22,6 +22,7 @@ import {
   int16,
   int32,
   message,
+  OWN_TAGS,
   type RequestOf,
   type ResponseOf,
   string,
@@ -54,6 +55,8 @@ export const Metadata = api(3, 'Metadata', {
     allowAutoTopicCreation: bool.since(4).default(true),
     includeClusterAuthorizedOperations: bool.since(8).until(10).default(false),
     includeTopicAuthorizedOperations: bool.since(8).default(false),
+    /** Loggerhead's own: whether the list of all topics has the logs of services too. */
+    includeServiceLogs: bool.since(9).tagged(OWN_TAGS),
   },
   response: {
     throttleTimeMs: int32.since(3).default(0),

@@ -204,7 +204,7 @@ test('a deleted topic empties the registry with a warning, and its ids are not u
     await scene.cluster.start(1)
     await scene.register(1, 'orders', '"int"')
     for (const nodeId of [1, 2, 3]) await scene.call(nodeId, 'GET /subjects')
-    await deleteTopics(scene.cluster.client, ['_schemas'])
+    await deleteTopics(scene.cluster.client, ['_schemas'], { isConfirmed: true })
     expect(await scene.call(1, 'GET /schemas/ids/1')).toMatchObject({ error_code: 40403 })
     expect(await scene.register(2, 'orders', '"long"')).toMatchObject({ id: 2, version: 1 })
     expect(warn).toHaveBeenCalledWith({ event: 'schemas-deleted', subjects: 1 }, expect.any(String))
@@ -289,7 +289,7 @@ test('the ids of a deleted topic stay used after a restart, once the new topic h
   play(async scene => {
     for (const subject of ['orders', ':.x:orders']) await scene.register(1, subject, '"int"')
     for (const nodeId of [1, 2, 3]) await scene.call(nodeId, 'GET /subjects')
-    await deleteTopics(scene.cluster.client, ['_schemas'])
+    await deleteTopics(scene.cluster.client, ['_schemas'], { isConfirmed: true })
     await scene.register(1, 'orders', '"long"')
     await restartAll(scene.cluster)
     expect(await scene.register(1, ':.x:orders', '"long"')).toMatchObject({ id: 2 })

@@ -1,4 +1,5 @@
 /** Implements `loggerhead topic add-partitions`, `loggerhead topic delete` and `loggerhead topic trim`. */
+import type { TopicView } from '../../../client/cluster-view.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { offsetsAt, readBounds } from '../../../client/offsets.ts'
 import { deleteTopics, growTopics, settle, trimPartitions } from '../../../client/topics.ts'
@@ -41,14 +42,24 @@ export async function removeTopics(
   const topics = await requireTopics(client, names, { regex: options.regex })
   const found = topics.map(({ name }) => name)
   if (!(await mayDeleteNames(terminal, options, 'topic', found))) return
-  const warning = '_schemas has all schemas of the registry: without it, no consumer can decode their records'
-  if (found.includes(SCHEMAS_TOPIC) && !(await isConfirmed(terminal, options, [warning], 'Delete _schemas?')))
-    return
-  const removed = await deleteTopics(client, found)
+  // A pattern never confirms anything: its author may not have thought of these topics.
+  const warnings = options.regex ? [] : topics.flatMap(topic => findStateWarning(topic) ?? [])
+  const hasState = warnings.length > 0
+  if (hasState && !(await isConfirmed(terminal, options, warnings, `Delete ${found.join(', ')}?`))) return
+  const removed = await deleteTopics(client, found, { isConfirmed: hasState })
   const done = removed.filter(({ error }) => !error).map(({ topic }) => topic)
   await settle(client, done, ({ errorCode }) => errorCode !== 0)
   const outcomes = removed.map(({ topic, error }) => ({ name: topic, error }))
   await printOutcomes(terminal, options, outcomes, { kind: 'topic', done: 'OK' })
+}
+
+/** Returns a warning for a topic that brokers delete only if a person confirms it. */
+function findStateWarning({ name, isInternal, partitions }: TopicView): string | undefined {
+  if (name === SCHEMAS_TOPIC)
+    return '_schemas has all schemas of the registry: without it, no consumer can decode their records'
+  if (!isInternal || partitions.some(({ leader, inSync }) => leader >= 0 && inSync.length > 0))
+    return undefined
+  return `${name} is unavailable, and deleting it gives up all that it holds, also on brokers that return`
 }
 
 export async function trimTopic(

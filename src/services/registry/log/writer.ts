@@ -96,7 +96,7 @@ export class Writer {
     const { form } = this.#options.log
     const [first] = broken
     if (form && form.partitions > 1)
-      return `_schemas has ${form.partitions} partitions, and must have one: run \`loggerhead schema export\`, delete the topic, and run \`loggerhead schema import\``
+      return `_schemas has ${form.partitions} partitions, and must have one: run \`loggerhead schema export\`, \`loggerhead topic delete _schemas\` and \`loggerhead schema import\``
     return (
       first &&
       `the schema at offset ${first[1]} of _schemas cannot be read, so its id might be given out again: produce a good record or a tombstone with the key ${first[0].slice(0, 1_000)}`
