@@ -133,3 +133,32 @@ describe('a timestamp from a slow clock', () => {
     expect(time.ageOf(stamped)).toBe(1_200_000)
   })
 })
+
+test('an era in which the clock was behind survives a crash, and further starts', () => {
+  let saved = new RetentionClock(new ManualClock(20_000 * DAY)).save()
+  const start = (wall: number) => {
+    const clock = new ManualClock(wall)
+    const time = new RetentionClock(clock)
+    time.resumeFrom(saved.timeMs, saved.clockHistory)
+    confirm(clock, time)
+    const { needsSaving } = time
+    saved = JSON.parse(JSON.stringify(time.save()))
+    return { time, needsSaving }
+  }
+  expect([start(19_900 * DAY).needsSaving, start(19_950 * DAY).needsSaving]).toEqual([true, true])
+  start(20_001 * DAY)
+  const { time, needsSaving } = start(20_002 * DAY)
+  const agesInDays = [19_900.1, 19_950.1, 19_990].map(day => Math.floor(time.ageOf(day * DAY) / DAY))
+  expect([agesInDays, needsSaving]).toEqual([[0, 0, 12], false])
+})
+
+test('the time waits for the clock of another node, until only others have been heard for ten minutes', () => {
+  const clock = new ManualClock(100 * DAY)
+  const time = new RetentionClock(clock)
+  time.hear(2, 60 * DAY)
+  clock.freeze(DAY)
+  expect([time.read(), time.problem]).toEqual([61 * DAY, expect.stringContaining('node 2 is behind')])
+  time.hear(3, clock.wall())
+  expect([time.read(), time.problem]).toEqual([101 * DAY, undefined])
+  expect([time.ageOf(60 * DAY), time.ageOf(90 * DAY)]).toEqual([DAY, 11 * DAY])
+})

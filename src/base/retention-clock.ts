@@ -1,6 +1,6 @@
 /**
- * Provides the time by which a broker deletes old data: records, tombstones, committed offsets and producers.
- * Each broker has one retention clock.
+ * Provides the time by which a broker deletes old data. Every deletion by a stored timestamp uses the one
+ * retention clock of its broker.
  *
  * The wall clock may be wrong. Somebody may have set it incorrectly, or the machine may start in 1970 because
  * its clock battery is empty. Data that is deleted because of a wrong clock is lost forever. These rules
@@ -14,17 +14,16 @@
  * - The monotonic clock does not know how long the broker was stopped. So each checkpoint stores the trusted
  *   time. If the wall clock is ahead of the stored time at startup, this counts as a jump and must be
  *   confirmed in the same way. The jump may be correct, because the broker may have been stopped for months.
- * - If the wall clock is set ahead while the broker runs, the monotonic clock determines the age of
- *   timestamps from before the change. For example, an offset that was committed in "1970", ten minutes
- *   before the clock was corrected, is ten minutes old and not decades. The monotonic clock does not advance
- *   while the machine sleeps, so such data may be kept longer than configured.
+ * - The time is never ahead of the clock of another node. So data expires only if it has expired for all.
+ * - Timestamps from a clock that was behind look older than they are. So their age is measured on the
+ *   monotonic clock: an offset that was committed in "1970", ten minutes before the clock was corrected, is
+ *   ten minutes old. Checkpoints store these eras. The monotonic clock does not advance while the broker is
+ *   stopped or its machine sleeps, so such data may be kept longer than configured.
  *
- * The rules do not prevent these three errors:
+ * Two errors look exactly like a long stop, so no rule can prevent them:
  *
- * - If the wall clock is wrong for more than ten minutes, it is trusted, and data from earlier runs may be
- *   deleted too early.
- * - If the wall clock was slow when data was written, the data counts as old after the broker restarts.
- * - If a data folder does not contain a stored time yet, the first start trusts the wall clock.
+ * - The clocks of all nodes are ahead for more than ten minutes.
+ * - They showed a plausible but early time ever since the first start, and were corrected during a stop.
  */
 import type { Clock } from './clock.ts'
 import type { Logger } from './logger.ts'
@@ -43,6 +42,12 @@ const CONFIRMATION_APART_MS = 300_000
  * timestamp is from a forgotten era, its age is computed from the wall clock, and may be too high.
  */
 const ERAS_MAX = 16
+/** A clock that shows an earlier time is certainly behind. */
+const EARLIEST_MS = Date.UTC(2020, 0, 1)
+/** An era that goes on is stored with this much of its future, because the broker may crash in it. */
+const STORED_AHEAD_MS = 86_400_000
+/** The clock of a node no longer counts if only other nodes were heard for this time. */
+const SILENT_MS = 600_000
 
 /** Returns the age of a timestamp in milliseconds. */
 export type AgeOf = (timestampMs: number) => number
@@ -56,6 +61,18 @@ interface Reading {
 interface Era extends Reading {
   /** The wall clock's time at the end of the period. */
   endWall: number
+  /** The time on the monotonic clock at its end. */
+  endMono: number
+}
+
+/** What a checkpoint keeps of the clocks that were behind. */
+export interface ClockHistory {
+  /** Grows with each checkpoint of any log directory. */
+  readonly revision: number
+  /** The highest time that was ever trusted. */
+  readonly highestMs: number
+  /** `mono` and `endMono` are relative to the moment of the checkpoint. */
+  readonly eras: readonly Era[]
 }
 
 /**
@@ -76,11 +93,15 @@ export class RetentionClock {
    */
   #doubted: (Reading & { confirmations: number; confirmedAt: number }) | undefined
   #eraStart: Reading
-  /**
-   * Earlier periods without a jump of the wall clock. Each of them ended when the wall clock was set ahead.
-   */
-  readonly #eras: Era[] = []
+  /** Periods in which the clock of this node or of another one was behind. */
+  #eras: Era[] = []
   #notedMs = Number.NEGATIVE_INFINITY
+  #highestMs = EARLIEST_MS
+  #revision = 0
+  /** When the eras must be stored again, on the monotonic clock. */
+  #storedUntil = Infinity
+  /** The nodes whose clocks are behind. Those with the same time share an era. */
+  readonly #slowPeers = new Map<number, { readonly era: Era; readonly heardAt: number }>()
 
   constructor(clock: Clock, logger?: Logger) {
     this.#clock = clock
@@ -96,11 +117,64 @@ export class RetentionClock {
    * shows an earlier time, the wall clock is trusted. A broker with several log directories calls this
    * method for each of them, and the latest stored time counts.
    */
-  resumeFrom(notedMs: number): void {
+  resumeFrom(notedMs: number, history?: ClockHistory): void {
     this.#notedMs = Math.max(this.#notedMs, notedMs)
     const { wall, mono } = this.#latest
     this.#now = Math.min(wall, this.#notedMs)
     this.#believed = { wall: this.#now, mono }
+    this.#highestMs = Math.max(this.#highestMs, notedMs, history?.highestMs ?? 0)
+    if (!history || history.revision <= this.#revision) return
+    this.#revision = history.revision
+    this.#eras = history.eras.map(era => shifted(era, mono))
+  }
+
+  /** Returns what `resumeFrom` needs after the next start. Without eras, `timeMs` is enough. */
+  save(): { timeMs: number; clockHistory: ClockHistory | undefined } {
+    this.read()
+    const { wall, mono } = this.#latest
+    const own = this.#isBehind ? [{ ...this.#eraStart, endWall: wall, endMono: mono }] : []
+    const open = new Set([...own, ...Array.from(this.#slowPeers.values(), ({ era }) => era)])
+    const eras = [...new Set([...this.#eras, ...open])]
+      .slice(-ERAS_MAX)
+      .map(era => shifted(open.has(era) ? { ...era, endWall: era.endWall + STORED_AHEAD_MS } : era, -mono))
+    this.#storedUntil = open.size > 0 ? mono + STORED_AHEAD_MS / 2 : Infinity
+    const history = { revision: ++this.#revision, highestMs: this.#highestMs, eras }
+    const timeMs = Math.floor(timeAt(this.#believed, mono))
+    return { timeMs, clockHistory: eras.length > 0 ? history : undefined }
+  }
+
+  /** Whether a crash could make the broker forget that a clock was behind. */
+  get needsSaving(): boolean {
+    const until = this.#storedUntil
+    return this.#latest.mono > until || (until === Infinity && this.#isBehind)
+  }
+
+  /** Takes in the wall clock of another node, as of this moment. */
+  hear(nodeId: number, wall: number): void {
+    const peers = this.#slowPeers
+    const isSlow = this.#clock.wall() - wall > TOLERANCE_MS
+    if (!isSlow && peers.size === 0) return
+    const mono = this.#clock.mono()
+    let same: Era | undefined
+    for (const [id, { era, heardAt }] of peers) {
+      extend(era, mono)
+      if (Math.abs(timeAt(era, mono) - wall) <= TOLERANCE_MS) same = era
+      if (id === nodeId || mono - heardAt > SILENT_MS) peers.delete(id)
+    }
+    if (!isSlow) return
+    // That node may have stamped data before it was heard.
+    const era = same ?? { wall: wall - SILENT_MS, mono: mono - SILENT_MS, endWall: wall, endMono: mono }
+    if (!same) this.#remember(era)
+    peers.set(nodeId, { era, heardAt: mono })
+  }
+
+  /** Says why old data is not deleted now, for the health check. */
+  get problem(): string | undefined {
+    const seconds = Math.round((this.#clock.wall() - this.read()) / 1_000)
+    const slow = [...this.#slowPeers.keys()].sort((a, b) => a - b)
+    if (slow.length > 0)
+      return `the clock of node ${slow.join(', ')} is behind that of another node, by up to ${Math.round(seconds / 60)} min. Synchronize the clocks. Until then, data expires by the earliest one`
+    return seconds * 1_000 < REPORTED_MS ? undefined : leapText(seconds)
   }
 
   /**
@@ -111,14 +185,13 @@ export class RetentionClock {
     const now = this.#takeReading()
     this.#followEras(now)
     this.#latest = now
-    const { wall, mono } = this.#believed
     if (leapMs(this.#believed, now) <= TOLERANCE_MS || this.#isConfirmed(now)) {
       this.#believed = now
       this.#doubted = undefined
-      this.#now = now.wall
-    } else {
-      this.#now = wall + now.mono - mono
+      this.#highestMs = Math.max(this.#highestMs, now.wall)
     }
+    this.#now = timeAt(this.#believed, now.mono)
+    for (const { era } of this.#slowPeers.values()) this.#now = Math.min(this.#now, timeAt(era, now.mono))
     return this.#now
   }
 
@@ -128,9 +201,9 @@ export class RetentionClock {
    */
   readonly ageOf: AgeOf = timestampMs => {
     let ageMs = this.#now - timestampMs
-    for (const { wall, mono, endWall } of this.#eras) {
+    for (const { wall, mono, endWall, endMono } of this.#eras) {
       if (timestampMs < wall || timestampMs > endWall) continue
-      ageMs = Math.min(ageMs, this.#latest.mono - mono - (timestampMs - wall))
+      ageMs = Math.min(ageMs, this.#latest.mono - Math.min(endMono, mono + (timestampMs - wall)))
     }
     return ageMs
   }
@@ -138,6 +211,15 @@ export class RetentionClock {
   /** Whether the wall clock has jumped and is not trusted yet. */
   get isDoubting(): boolean {
     return this.#doubted !== undefined
+  }
+
+  get #isBehind(): boolean {
+    return this.#latest.wall < this.#highestMs - TOLERANCE_MS
+  }
+
+  #remember(era: Era): void {
+    this.#eras = [...this.#eras, era].slice(-ERAS_MAX)
+    this.#storedUntil = -Infinity
   }
 
   #takeReading(): Reading {
@@ -150,10 +232,9 @@ export class RetentionClock {
     const leap = leapMs(this.#latest, now)
     if (Math.abs(leap) <= TOLERANCE_MS) return
     const passedMs = now.mono - mono
-    // An era is remembered only if the wall clock was set ahead. After the wall clock was set back, earlier
-    // timestamps look newer than they are, so no data is deleted too early.
-    if (leap > 0) this.#eras.push({ ...this.#eraStart, endWall: wall + passedMs })
-    if (this.#eras.length > ERAS_MAX) this.#eras.shift()
+    // After a right clock was set back, earlier timestamps look newer than they are, which deletes nothing.
+    if (leap > 0 || this.#isBehind)
+      this.#remember({ ...this.#eraStart, endWall: wall + passedMs, endMono: now.mono })
     this.#eraStart = { wall: now.wall - passedMs, mono }
   }
 
@@ -177,10 +258,7 @@ export class RetentionClock {
     const ms = leapMs(this.#believed, now)
     if (ms < REPORTED_MS) return // the broker was stopped for a while
     const seconds = Math.round(ms / 1_000)
-    this.#logger?.info(
-      { event: 'clock-leapt', seconds },
-      `the clock is ${seconds} s ahead of the expected time; nothing is deleted because of its age until the clock has been steady for ten minutes`,
-    )
+    this.#logger?.info({ event: 'clock-leapt', seconds }, leapText(seconds))
   }
 }
 
@@ -190,4 +268,23 @@ export class RetentionClock {
  */
 function leapMs(from: Reading, to: Reading): number {
   return to.wall - from.wall - (to.mono - from.mono)
+}
+
+/** Returns what a wall clock shows at a time of the monotonic clock, unless it has jumped since a reading. */
+function timeAt(reading: Reading, mono: number): number {
+  return reading.wall + (mono - reading.mono)
+}
+
+/** Lets the era of another node last until now. Its messages are late, and it may be ahead of its sharers. */
+function extend(era: Era, mono: number): void {
+  era.endWall = timeAt(era, mono) + TOLERANCE_MS
+  era.endMono = mono
+}
+
+function shifted(era: Era, ms: number): Era {
+  return { ...era, mono: era.mono + ms, endMono: era.endMono + ms }
+}
+
+function leapText(seconds: number): string {
+  return `the clock is ${seconds} s ahead of the expected time; nothing is deleted because of its age until the clock has been steady for ten minutes`
 }

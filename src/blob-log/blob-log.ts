@@ -38,8 +38,10 @@ export interface BlobEntry extends Entry {
 
 /** The view of a command. All methods but `scan` see the command's own changes. */
 export interface Transaction extends View {
-  /** The leader's wall clock. */
+  /** The leader's wall clock. It may be wrong, so nothing is deleted by it. */
   readonly nowMs: number
+  /** Returns the age of a timestamp in milliseconds, by the leader's `RetentionClock`. */
+  ageOf(timestampMs: number): number
   /** The offset that the batch gets. It is above that of every earlier command with records. */
   readonly offset: number
   /** The leader's term, and a monotonic time in milliseconds since it has run the first command of that. */

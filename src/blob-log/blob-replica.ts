@@ -6,8 +6,10 @@
  * has compacted away a record whose successor is still to come. Until that is applied, the key has an old
  * value.
  */
+
 import type { BufferPool } from '../base/buffer-pool.ts'
 import type { Clock, TurnBudget } from '../base/clock.ts'
+import type { RetentionClock } from '../base/retention-clock.ts'
 import type { Semaphore } from '../base/semaphore.ts'
 import type { Subscribers } from '../base/subscribers.ts'
 import type { PartitionReplicatedLog } from '../cluster/partitions/partition-replicated-log.ts'
@@ -27,6 +29,7 @@ export interface BlobReplicaOptions extends Pick<GarbageCollectorOptions, 'clean
   readonly room: Room
   readonly pool: BufferPool
   readonly clock: Clock
+  readonly time: RetentionClock
   readonly turnBudget: TurnBudget
   /** Limits the `listings` of all replicas, and with them their memory and their part of a turn. */
   readonly runListing: (list: () => Promise<unknown>) => Promise<unknown>

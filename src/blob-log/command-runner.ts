@@ -7,9 +7,11 @@
  *   decision that rests on records which it lacks.
  * - An answer leaves when all that its command has seen is committed, even if it is a refusal.
  */
+
 import type { BufferPool, BufferRef } from '../base/buffer-pool.ts'
 import { type Clock, type TurnBudget, withinTime } from '../base/clock.ts'
 import { Queue } from '../base/queue.ts'
+import type { RetentionClock } from '../base/retention-clock.ts'
 import { Semaphore } from '../base/semaphore.ts'
 import { Subscribers } from '../base/subscribers.ts'
 import { skipLostOffsets } from '../cluster/partitions/offset-jump.ts'
@@ -45,6 +47,7 @@ export interface CommandRunnerOptions {
   readonly room: Room
   readonly pool: BufferPool
   readonly clock: Clock
+  readonly time: RetentionClock
   readonly turnBudget: TurnBudget
 }
 
@@ -114,7 +117,7 @@ export class CommandRunner {
     await this.#prepare()
     const [term, end] = [this.#term, this.#end]
     const tenure = { term, ms: Math.round(clock.mono() - this.#termBeganMs) }
-    const moment = { nowMs: clock.wall(), offset: end, tenure }
+    const moment = { nowMs: clock.wall(), offset: end, tenure, ageOf: this.#ageOf }
     const transaction = new WriteSet(index.current, this.#unapplied, () => this.#reach(end), room, moment)
     const outcome = await command(transaction).catch(error => {
       if (!(error instanceof Refusal)) throw error
@@ -126,6 +129,12 @@ export class CommandRunner {
     const { records } = transaction
     if (records.size === 0) return { outcome, records, committed: this.#confirm(term, end) }
     return { outcome, records, ...(await this.#append(transaction, term)) }
+  }
+
+  readonly #ageOf = (timestampMs: number): number => {
+    const { time } = this.#options
+    time.read()
+    return time.ageOf(timestampMs)
   }
 
   async #append({ records, readNames, nowMs: timestamp, offset }: WriteSet, term: number) {
@@ -200,6 +209,7 @@ class WriteSet implements Transaction {
   /** The keys whose values the command has asked for, in Latin-1. */
   readonly readNames = new Set<string>()
   readonly nowMs: number
+  readonly ageOf: Transaction['ageOf']
   readonly offset: number
   readonly tenure: Transaction['tenure']
   readonly #index: View
@@ -212,13 +222,14 @@ class WriteSet implements Transaction {
     unapplied: Records,
     applyAll: () => Promise<void>,
     room: Room,
-    { nowMs, offset, tenure }: Pick<Transaction, 'nowMs' | 'offset' | 'tenure'>,
+    { nowMs, ageOf, offset, tenure }: Pick<Transaction, 'nowMs' | 'ageOf' | 'offset' | 'tenure'>,
   ) {
     this.#index = index
     this.#unapplied = unapplied
     this.#applyAll = applyAll
     this.#room = room
     this.nowMs = nowMs
+    this.ageOf = ageOf
     this.offset = offset
     this.tenure = tenure
   }

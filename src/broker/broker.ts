@@ -350,7 +350,7 @@ async function openCluster(start: Start, { folders, directories, producers, time
     directories,
     metadata,
     clusterId: clusterIdOf(disk, folders),
-    quorum: quorumOf(start, pool),
+    quorum: quorumOf(start, pool, time),
     onFailure: error => reportBroken(start, error),
     onJoining: start.extensions?.onJoining,
     controller: controllerOf(config),
@@ -462,7 +462,7 @@ function openStateMachines(
 
 function contextOf(
   start: Start,
-  { directories }: OpenStorage,
+  { directories, time }: OpenStorage,
   {
     cluster,
     authorizer,
@@ -480,7 +480,7 @@ function contextOf(
   const { config, certificates, clock, random, logger, limitHits, stops } = start
   const keys = KeyCounter.open(start, cluster, owners.internalTopics)
   stops.push(() => keys.close())
-  const tokens = new TokenIssuer({ config, cluster, users, clock, random, logger })
+  const tokens = new TokenIssuer({ config, cluster, users, clock, time, random, logger })
   stops.push(() => tokens.close())
   const logLevels = new LogLevels(logger)
   for (const written of [settings.shared, settings.own]) ignored.warnOfBroker(written)
@@ -517,6 +517,7 @@ function contextOf(
     traces: new AppendTraces(clock),
     telemetry: openTelemetry(start, cluster),
     clock,
+    time,
     random,
     logger,
     limitHits,

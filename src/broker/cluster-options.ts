@@ -1,11 +1,13 @@
 /**
  * Derives from the settings how this broker registers itself, and how it reaches the others of its cluster.
  */
+
 import type { BufferPool } from '../base/buffer-pool.ts'
 import type { Clock } from '../base/clock.ts'
 import type { HostProcess } from '../base/host-process.ts'
 import type { Logger } from '../base/logger.ts'
 import type { Network } from '../base/network.ts'
+import type { RetentionClock } from '../base/retention-clock.ts'
 import type { BalanceSettings } from '../cluster/balance/goal.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { ClusterOptions } from '../cluster/cluster-options.ts'
@@ -38,7 +40,11 @@ interface RegistrationParts {
 }
 
 /** Returns how this broker reaches the others of its cluster, or undefined if it is alone. */
-export function quorumOf(start: QuorumParts, pool: BufferPool): ClusterOptions['quorum'] {
+export function quorumOf(
+  start: QuorumParts,
+  pool: BufferPool,
+  time: RetentionClock,
+): ClusterOptions['quorum'] {
   const { config, network } = start
   if (!config.quorum) return undefined
   return {
@@ -46,6 +52,7 @@ export function quorumOf(start: QuorumParts, pool: BufferPool): ClusterOptions['
     tls: start.certificates.ofBrokers,
     network: start.peerNetwork ?? network,
     pool,
+    onClock: (nodeId, wallMs) => wallMs >= 0 && time.hear(nodeId, wallMs),
     timeoutMs: config.value('controller.quorum.election.timeout.ms'),
     lagMs: () => config.value('replica.lag.time.max.ms'),
   }

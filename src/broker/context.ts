@@ -9,6 +9,7 @@ import type { Logger } from '../base/logger.ts'
 import type { Address } from '../base/network.ts'
 import type { StoreTraffic } from '../base/objects/metered-store.ts'
 import type { Random } from '../base/random.ts'
+import type { RetentionClock } from '../base/retention-clock.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { Partition } from '../cluster/partitions/partition.ts'
 import type { BucketReader } from '../cluster/tier/bucket-reader.ts'
@@ -89,6 +90,8 @@ export interface BrokerContext {
   readonly turnBudget: TurnBudget
   readonly telemetry: ClientTelemetry
   readonly clock: Clock
+  /** The clock for whatever deletes data by its age. */
+  readonly time: RetentionClock
   readonly random: Random
   readonly logger: Logger
   /**

@@ -4,6 +4,7 @@ import { ManualClock } from '../../test/support/manual-clock.ts'
 import { usersOf } from '../../test/support/users.ts'
 import { silentLogger } from '../base/logger.ts'
 import { SeededRandom } from '../base/random.ts'
+import { RetentionClock } from '../base/retention-clock.ts'
 import { Metadata } from '../cluster/metadata/metadata.ts'
 import { isPasswordOf, ScramMechanism } from '../security/credentials.ts'
 import { loadConfig } from './settings/load.ts'
@@ -28,6 +29,7 @@ function openIssuer(key: string | null = 'a secret') {
     cluster,
     users: usersOf(config, metadata),
     clock,
+    time: new RetentionClock(clock),
     random,
     logger: silentLogger,
   })
@@ -83,6 +85,14 @@ test('nobody can log in with an expired token, and the controller removes it', a
   expect(issuer.list()).toHaveLength(0)
   issuer.close()
   expect(clock.timers).toBe(0)
+})
+
+test('a clock that is ahead for a while removes no token', async () => {
+  const { issuer, clock } = openIssuer()
+  await issuer.create(people, -1)
+  clock.leap(86_400_000)
+  await clock.advance(900)
+  expect(issuer.list()).toHaveLength(1)
 })
 
 test('a cluster has at most 10,000 tokens', async () => {

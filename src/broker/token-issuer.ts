@@ -5,9 +5,11 @@
  * The metadata has the tokens without their secrets. All brokers derive these from
  * `delegation.token.secret.key`. Without this setting there are no tokens.
  */
+
 import type { Clock, Timer } from '../base/clock.ts'
 import type { Logger } from '../base/logger.ts'
 import type { Random } from '../base/random.ts'
+import type { RetentionClock } from '../base/retention-clock.ts'
 import type { ClusterAdmin } from '../cluster/admin.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { AccessChange } from '../cluster/metadata/access-records.ts'
@@ -26,6 +28,7 @@ export interface TokenIssuerOptions {
   }
   readonly users: Users
   readonly clock: Clock
+  readonly time: RetentionClock
   readonly random: Random
   readonly logger: Logger
 }
@@ -182,8 +185,8 @@ export class TokenIssuer {
 
   /** Returns the changes that remove the expired tokens. */
   #findExpired(): AccessChange[] {
-    const { cluster, clock } = this.#options
-    const now = clock.wall()
+    const { cluster, time } = this.#options
+    const now = time.read()
     return Array.from(cluster.metadata.tokens.all).flatMap(([tokenId, token]) =>
       isExpired(token, now) ? [{ type: 'delegationToken', tokenId, value: null }] : [],
     )

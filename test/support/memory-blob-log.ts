@@ -73,6 +73,7 @@ export class MemoryBlobLog<Machine extends BlobMachine> {
       has: async key => get(key) !== undefined,
       scan: this.#view.scan,
       nowMs: this.nowMs,
+      ageOf: timestampMs => this.nowMs - timestampMs,
       offset: this.#offset,
       tenure: this.tenure,
       hasRoom: this.hasRoom,

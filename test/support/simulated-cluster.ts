@@ -62,7 +62,7 @@ export class SimulatedCluster {
     this.#settings = settings
     this.nodes = Array.from({ length: brokers }, (_, index) => index + 1)
     this.#listed = this.nodes.slice(0, listed)
-    for (const nodeId of this.nodes) this.#hostFor(nodeId)
+    for (const nodeId of this.nodes) this.hostFor(nodeId)
     this.client = new KafkaClient({
       bootstrap: this.nodes.map(nodeId => ({ host: hostOf(nodeId), port: 9092 })),
       world: new SimulatedHost(this.simulation, 'client').boot(),
@@ -115,7 +115,7 @@ export class SimulatedCluster {
     this.simulation.schedule.meter ??= new CpuMeter()
   }
 
-  #hostFor(nodeId: number): SimulatedHost {
+  hostFor(nodeId: number): SimulatedHost {
     if (!this.hosts.has(nodeId)) this.hosts.set(nodeId, new SimulatedHost(this.simulation, hostOf(nodeId)))
     return this.hosts.get(nodeId)!
   }
@@ -152,7 +152,7 @@ export class SimulatedCluster {
       services,
     )
     const served = await startServedBroker({
-      ...this.#hostFor(nodeId).boot(),
+      ...this.hostFor(nodeId).boot(),
       config,
       levels,
       services,

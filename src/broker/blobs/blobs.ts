@@ -86,6 +86,7 @@ export class Blobs {
       pool: this.#pool,
       cleaner,
       clock,
+      time: this.#context.time,
       turnBudget,
       runListing: list => this.#runListing(list),
       readSlots: this.#readSlots,

@@ -28,7 +28,9 @@ export const describeLogDirs = handler(DescribeLogDirs, {
     const replicas = replicasOf(broker.cluster, isWanted)
     const results = broker.directories.map(directory => describe(directory, replicas, broker))
     if (keysTimeoutMs > 0) return withKeys(results, keysTimeoutMs, broker, session)
-    const warnings = [broker.agreement.problem].flatMap(text => text?.slice(0, PROBLEM_LENGTH_MAX) ?? [])
+    const warnings = [broker.agreement.problem, broker.time.problem].flatMap(
+      text => text?.slice(0, PROBLEM_LENGTH_MAX) ?? [],
+    )
     return { results, warnings, remoteProblem: broker.remote?.problem?.slice(0, PROBLEM_LENGTH_MAX) ?? '' }
   },
 })

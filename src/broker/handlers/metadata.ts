@@ -70,7 +70,7 @@ const TOPICS_PER_STEP = 256
 
 type Request = RequestOf<typeof Metadata>
 
-/** Returns all topics that the client may see. A pattern that matched a service's log would fail to read it. */
+/** Returns all topics that the client may see. Its patterns must not match logs that it cannot read. */
 async function findAll({ includeServiceLogs }: Request, context: RequestContext): Promise<TopicImage[]> {
   const { cluster, internalTopics } = context.broker
   const visible: TopicImage[] = []

@@ -4,6 +4,7 @@ import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { usersOf } from '../../../test/support/users.ts'
 import { silentLogger } from '../../base/logger.ts'
 import { SeededRandom } from '../../base/random.ts'
+import { RetentionClock } from '../../base/retention-clock.ts'
 import { logInWithScram } from '../../client/scram-login.ts'
 import { Metadata } from '../../cluster/metadata/metadata.ts'
 import { credentialFrom, ScramMechanism, saltPassword } from '../../security/credentials.ts'
@@ -34,7 +35,7 @@ beforeEach(() => {
     random: new SeededRandom(1),
     logger: silentLogger,
   }
-  tokens = new TokenIssuer({ ...own, cluster })
+  tokens = new TokenIssuer({ ...own, cluster, time: new RetentionClock(own.clock) })
   const fail = () => Promise.reject(new Error('no network'))
   parts = {
     ...own,

@@ -6,6 +6,7 @@
  * make the node unready: it may well serve the others, and no other node could serve these either.
  */
 
+import type { RetentionClock } from '../../base/retention-clock.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { Readiness } from '../../cluster/readiness.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
@@ -44,6 +45,7 @@ interface ClusterParts {
   cluster: Cluster
   readiness: Pick<Readiness, 'reason'>
   agreement: SettingsAgreement
+  time: RetentionClock
 }
 
 export interface HealthParts extends BrokerParts {
@@ -58,6 +60,7 @@ export function healthOf(
     ...checksOf({ ...parts, clusterHealth: clusterHealthOf(parts) }),
     ...damageChecks(parts.directories),
     ...warning('settings', parts.agreement.problem),
+    ...warning('clock', parts.time.problem),
   ]
 }
 

@@ -8,7 +8,7 @@
 import { decodeFrom } from '../../protocol/codec.ts'
 import { arrayOf, bool, float64, int8, int32, int64, struct, uint32 } from '../../protocol/schema.ts'
 import { encodeMessage, type Frame, FrameKind } from '../links/peer-frame.ts'
-import { define, Leaders } from '../links/peer-messages.ts'
+import { define, Leaders, wallMs } from '../links/peer-messages.ts'
 import { MESSAGE_TYPES, type Message, STATUSES } from './message.ts'
 
 const Gossip = define('Gossip', {
@@ -29,6 +29,7 @@ const Gossip = define('Gossip', {
       busyShare: float64,
     }).nullable(),
   }),
+  wallMs: wallMs.tagged(0),
 })
 
 /** `run` and `number` are those of the last LEADERS that a broker has sent. */
@@ -42,22 +43,24 @@ export const ClaimsDigest = define('ClaimsDigest', {
 /** The list is always complete. */
 export const RelayedClaims = define('RelayedClaims', { ...version, groups: Leaders.fields.groups })
 
-export function encodeGossip({ type, probe, reports }: Message): Buffer[] {
+export function encodeGossip({ type, probe, reports }: Message, wallMs = -1): Buffer[] {
   return encodeMessage(FrameKind.GOSSIP, Gossip, {
     type: MESSAGE_TYPES.indexOf(type),
     probe,
+    wallMs,
     reports: reports.map(report => ({ ...report, status: STATUSES.indexOf(report.status) })),
   })
 }
 
 /** Throws if the frame has an unknown type or status. */
-export function decodeGossip({ reader }: Frame): Message {
-  const { type, probe, reports } = decodeFrom(reader, Gossip, 0)
+export function decodeGossip({ reader }: Frame): Message & { wallMs: number } {
+  const { type, probe, reports, wallMs } = decodeFrom(reader, Gossip, 0)
   const nameOf = <T>(names: readonly T[], index: number) =>
     names[index] ?? reader.fail('gossip', 'unknown kind', 0)
   return {
     type: nameOf(MESSAGE_TYPES, type),
     probe,
+    wallMs,
     reports: reports.map(report => ({ ...report, status: nameOf(STATUSES, report.status) })),
   }
 }

@@ -30,6 +30,8 @@ export interface GossipOptions {
   timeoutMs: number
   /** Returns whether the feature level of the cluster allows gossip. */
   isAllowed: () => boolean
+  /** Called with the wall clock of the sender of each message. */
+  onClock: (nodeId: number, wallMs: number) => void
 }
 
 export class Gossip {
@@ -100,7 +102,10 @@ export class Gossip {
     if (frame.kind !== FrameKind.GOSSIP) return this.hints.receive(nodeId, frame)
     // The sender knows that the feature level is high enough. This broker may not have replayed that yet.
     if (this.#state === 'off') this.#start()
-    if (this.isOn) this.#step(now => this.#swim.receive(nodeId, decodeGossip(frame), now))
+    if (!this.isOn) return true
+    const message = decodeGossip(frame)
+    this.#options.onClock(nodeId, message.wallMs)
+    this.#step(now => this.#swim.receive(nodeId, message, now))
     return true
   }
 
@@ -125,7 +130,7 @@ export class Gossip {
     const { clock, links } = this.#options
     const now = clock.mono()
     const { messages, changed, silent } = input(now)
-    for (const { to, message } of messages) links.send(to, encodeGossip(message))
+    for (const { to, message } of messages) links.send(to, encodeGossip(message, Math.floor(clock.wall())))
     for (const nodeId of changed) this.#review(nodeId)
     for (const nodeId of silent) links.check(nodeId)
     const dueAt = Math.max(now, this.#swim.dueAt)

@@ -130,6 +130,9 @@ export const CopyRequest = define('CopyRequest', { topicId: uuid, partition: int
 /** `endOffset` is −1 if the broker has no copy that can be read. */
 export const CopyResponse = define('CopyResponse', { term: int32, endOffset: int64 })
 
+/** The sender's wall clock, for `RetentionClock`. Earlier builds send none. */
+export const wallMs = int64.default(-1)
+
 export const Introduction = define('Introduction', {
   /** The name under which the broker votes on the metadata. */
   metadataReplica: string,
@@ -147,6 +150,7 @@ export const Introduction = define('Introduction', {
   members: arrayOf({ nodeId: int32, ...address })
     .default([])
     .tagged(4),
+  wallMs: wallMs.tagged(9),
 })
 
 export const Leaders = define('Leaders', {

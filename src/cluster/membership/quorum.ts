@@ -58,6 +58,8 @@ export interface QuorumOptions
   clusterId: ClusterId
   /** Called if this broker must not continue. */
   onBroken: (error: Error) => void
+  /** Called with the wall clock of another node, or with −1 if its build does not tell. */
+  onClock: (nodeId: number, wallMs: number) => void
   secret: string | null
   /** How the links are encrypted; null if they are not. */
   tls: PeerTls | null
@@ -452,6 +454,7 @@ export class Quorum {
       metadataVoters: knowsCluster ? metadata.voters : null,
       registration: encode(BrokerMetadataValue, 0, { ...this.#registration!, peerAddress: this.ownAddress }),
       members: this.#links.members,
+      wallMs: Math.floor(this.#options.clock.wall()),
       clusterLevel: this.#options.levels().clusterLevel || firstLevelOf(metadata.voters),
       clusterId: this.#options.clusterId.value,
       folder: this.admission.claim,
@@ -467,6 +470,7 @@ export class Quorum {
     const cluster = this.admission.clusterOf(nodeId)
     const { newest: newestLevel } = levelsOf(registration)
     this.#introduced.set(nodeId, { replica, voters, registration, newestLevel, clusterLevel, cluster })
+    this.#options.onClock(nodeId, introduction.wallMs)
     this.rollbacks.compare(nodeId, introduction.witnessed)
     const { servers } = this.#options
     // If all nodes have new addresses, the metadata can get them only after the voters have found each other.

@@ -52,7 +52,15 @@ const DIRECT_BYTES_BETWEEN = 1 << 30
 /** The facts about the directory itself that a checkpoint contains. */
 type DirectoryFacts = Pick<
   DirectoryCheckpoint,
-  'timeMs' | 'identity' | 'followedTo' | 'metadataIn' | 'metadataTerm' | 'rollback' | 'runs' | 'journalFiles'
+  | 'timeMs'
+  | 'clockHistory'
+  | 'identity'
+  | 'followedTo'
+  | 'metadataIn'
+  | 'metadataTerm'
+  | 'rollback'
+  | 'runs'
+  | 'journalFiles'
 >
 
 /** The part of a catalogue entry that describes the files of a log. */

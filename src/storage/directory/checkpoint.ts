@@ -5,7 +5,9 @@
  * The file is always replaced as a whole. Once the new file is durable, the journal's frames up to `sequence`
  * are no longer needed.
  */
+
 import { type Disk, readIfExists, replaceFile } from '../../base/disk.ts'
+import type { ClockHistory } from '../../base/retention-clock.ts'
 import type { JournalSizes } from '../journal/journal-trailer.ts'
 import { type HardState, NO_HARD_STATE, type ReplicaCheckpoint } from '../log/replica-checkpoint.ts'
 import { openSealedFile, sealFile } from '../sealed-file.ts'
@@ -47,6 +49,8 @@ export interface DirectoryCheckpoint {
    * Time of the `RetentionClock` when the checkpoint was written. Missing in checkpoints of early versions.
    */
   timeMs?: number
+  /** Missing unless a clock has been behind. */
+  clockHistory?: ClockHistory | undefined
   /**
    * Copy of the identity in `meta.properties`, from which that file can be restored. Missing in checkpoints
    * of early versions.

@@ -225,6 +225,7 @@ export class Cleaner {
     if (settings.tier || !this.#isCleanable(log)) return undefined
     if (this.#options.isPaused?.()) return undefined
     const sealed = log.segments.slice(0, -1)
+    const { ageOf } = this.#options.time
     const needsTimes = settings.minCompactionLagMs > 0
     const needsFirstTimes = Number.isFinite(settings.maxCompactionLagMs)
     const segments: {
@@ -237,7 +238,7 @@ export class Cleaner {
       segments.push({
         baseOffset: segment.baseOffset,
         bytes: segment.sizeBytes,
-        largestTimestamp: needsTimes ? (await segment.largestTimestamp()).timestamp : -1,
+        largestTimestamp: needsTimes ? now - ageOf((await segment.largestTimestamp()).timestamp) : -1,
         firstTimestamp: needsFirstTimes ? await this.#firstTimestampOf(log, segment) : -1,
       })
     }

@@ -230,7 +230,7 @@ export class LogDirectory {
       logger,
       root,
       () => ({
-        timeMs: Math.floor(time.read()),
+        ...time.save(),
         identity: options.identity?.(),
         followedTo: this.#catalogue.followedTo,
         metadataIn: this.metadataIn,
@@ -250,7 +250,8 @@ export class LogDirectory {
     const { disk, root, directoryId, hasOthers } = options
     const state = await readDirectoryState(disk, root, directoryId, hasOthers)
     const { time = new RetentionClock(options.clock) } = options
-    if (state.checkpoint?.timeMs !== undefined) time.resumeFrom(state.checkpoint.timeMs)
+    if (state.checkpoint?.timeMs !== undefined)
+      time.resumeFrom(state.checkpoint.timeMs, state.checkpoint.clockHistory)
     const directory = new LogDirectory(options, time, state)
     await directory.#folders.learnCase(JOURNAL_FOLDER)
     await directory.#folders.findStrays()

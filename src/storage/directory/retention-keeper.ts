@@ -118,11 +118,13 @@ export class RetentionKeeper {
 
   async #runOnce(urgent: boolean): Promise<void> {
     this.#options.time.read()
+    const { needsSaving } = this.#options.time
     if (urgent) await this.#removeAtOnce()
     for (const directory of this.#options.directories) {
       if (this.#isClosed || directory.isOffline) continue
       try {
         await this.#runDirectory(directory, urgent)
+        if (needsSaving && !this.#isClosed) await directory.checkpoint()
       } catch (error) {
         this.#report(directory, error)
       }

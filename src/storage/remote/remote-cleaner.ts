@@ -67,7 +67,7 @@ export async function planRemoteCleaning(
   const isDirty = (span: Span) => span.endOffset > cleanedTo
   const isLocal = (span: Span) => span.endOffset > localStart
   const isYoung = (span: Span) =>
-    isDirty(span) && minCompactionLagMs > 0 && span.largestTimestamp > nowMs - minCompactionLagMs
+    isDirty(span) && minCompactionLagMs > 0 && ageOf(span.largestTimestamp) < minCompactionLagMs
   const spans = spansOf(manifest)
   for (const isBeyond of [isDirty, isLocal, isYoung]) {
     const first = spans.find(isBeyond)
@@ -76,6 +76,7 @@ export async function planRemoteCleaning(
   const segments = spans.map(span => ({
     ...span,
     baseOffset: span.startOffset,
+    largestTimestamp: nowMs - ageOf(span.largestTimestamp),
     firstTimestamp: isPage(span) ? span.retainedFromMs : span.oldestPartMs,
   }))
   const untouchableFrom = spans.find(isLocal)?.startOffset ?? endOffset

@@ -89,7 +89,7 @@ export async function discardAbandoned(
   const range = { ...rangeOf('w'), ...(after && { from: successorOf(idKey('w', after)) }) }
   const entries = await transaction.scan(range, PAGE)
   for (const { key, value } of entries)
-    if (transaction.nowMs - parseJson<Pending>(value).atMs >= PENDING_MS)
+    if (transaction.ageOf(parseJson<Pending>(value).atMs) >= PENDING_MS)
       await discardBlob(transaction, { id: idOf(key) })
   return { next: entries.length === PAGE ? idOf(entries.at(-1)!.key) : undefined, isEmpty: !entries[0] }
 }

@@ -10,7 +10,7 @@ import { prefixRange } from '../../../storage/engine/prefix-range.ts'
 import type { Entry } from '../../../storage/engine.ts'
 import { configurationOf } from './configuration.ts'
 import { idOf, nameKey, nameOf, wholeNameKey } from './keys.ts'
-import { afterDays, applies, expiryOf, type LifecycleRule } from './lifecycle-rules.ts'
+import { afterDays, applies, type LifecycleRule } from './lifecycle-rules.ts'
 import { type Upload, type Version, versionIdOf } from './model.ts'
 import { deleteObject } from './objects.ts'
 import { abortUpload } from './uploads.ts'
@@ -45,11 +45,14 @@ export function scopesOf(rules: readonly LifecycleRule[]): Scope[] {
   return scopes
 }
 
-/** Handles a page of a scope. If more may follow, returns the `from` of the next page. */
+/**
+ * Handles a page of a scope. If more may follow, returns the `from` of the next page. After the last one,
+ * `lagMs` says how far the trusted time was behind the wall clock.
+ */
 export async function expire(
   transaction: Transaction,
   { letter, prefix, from }: Scope & { from?: string | undefined },
-): Promise<{ next?: string | undefined }> {
+): Promise<{ next?: string | undefined; lagMs?: number }> {
   const rules = await configurationOf(transaction, 'lifecycle')
   if (!rules) return {}
   const range = { ...prefixRange(nameKey(letter, prefix)), ...(from && { from: Buffer.from(from, 'hex') }) }
@@ -58,13 +61,27 @@ export async function expire(
   // The next page begins with the last entry that stays, because that is the successor of its second one.
   let next = range.from
   for (const entry of entries) if (!(await expirer(entry))) next = entry.key
-  return entries.length === PAGE ? { next: next.toString('hex') } : {}
+  return entries.length === PAGE
+    ? { next: next.toString('hex') }
+    : { lagMs: -transaction.ageOf(transaction.nowMs) }
+}
+
+function hasExpired(transaction: Transaction, version: Version, { dateMs, days }: LifecycleRule): boolean {
+  return dateMs === undefined
+    ? havePassed(transaction, version.modifiedMs, days)
+    : transaction.ageOf(dateMs) >= 0
+}
+
+function havePassed(transaction: Transaction, sinceMs: number, days: number | undefined): boolean {
+  const dueMs = afterDays(sinceMs, days)
+  return dueMs <= transaction.nowMs && transaction.ageOf(sinceMs) >= dueMs - sinceMs
 }
 
 function objectExpirer(transaction: Transaction, rules: readonly LifecycleRule[]): Expirer {
   return async entry => {
     const key = nameOf(entry.key)
-    const isDue = (expiryOf(key, parseJson(entry.value), rules)?.atMs ?? Infinity) <= transaction.nowMs
+    const version = parseJson<Version>(entry.value)
+    const isDue = rules.some(rule => applies(rule, key, version) && hasExpired(transaction, version, rule))
     if (isDue) await deleteObject(transaction, { key, cause: {} })
     return isDue
   }
@@ -75,7 +92,7 @@ function uploadExpirer(transaction: Transaction, rules: readonly LifecycleRule[]
     const key = nameOf(entry.key)
     const { initiatedMs } = parseJson<Upload>(entry.value)
     const isDue = rules.some(
-      rule => afterDays(initiatedMs, rule.uploadDays) <= transaction.nowMs && applies(rule, key, {}),
+      rule => applies(rule, key, {}) && havePassed(transaction, initiatedMs, rule.uploadDays),
     )
     if (isDue) await abortUpload(transaction, { key, uploadId: idOf(entry.key) })
     return isDue
@@ -84,7 +101,6 @@ function uploadExpirer(transaction: Transaction, rules: readonly LifecycleRule[]
 
 /** A version is noncurrent since its successor was written. A marker without one goes only if it is alone. */
 function versionExpirer(transaction: Transaction, rules: readonly LifecycleRule[]): Expirer {
-  const { nowMs } = transaction
   let newer: Awaited<ReturnType<typeof newerThan>> | undefined
   return async entry => {
     const key = nameOf(entry.key)
@@ -93,8 +109,8 @@ function versionExpirer(transaction: Transaction, rules: readonly LifecycleRule[
     newer = { key, count: count + 1, successorMs: version.modifiedMs }
     const isExpiredBy = ({ noncurrentKept = 0, ...rule }: LifecycleRule) =>
       count === 0
-        ? rule.expiresMarkers || (rule.dateMs ?? afterDays(version.modifiedMs, rule.days)) <= nowMs
-        : count > noncurrentKept && afterDays(successorMs, rule.noncurrentDays) <= nowMs
+        ? rule.expiresMarkers || hasExpired(transaction, version, rule)
+        : count > noncurrentKept && havePassed(transaction, successorMs, rule.noncurrentDays)
     if (!rules.some(rule => applies(rule, key, version) && isExpiredBy(rule))) return false
     // A scan also shows what this command has deleted. So a marker outlives its last version by one run.
     if (count === 0 && (await olderOf(transaction, key, 2)).length > 1) return false

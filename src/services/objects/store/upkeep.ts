@@ -9,6 +9,8 @@ import type { BucketMachine } from '../state/machine.ts'
 
 const RETRY_MS = 1_000
 const LIFECYCLE_MS = 3_600_000
+/** After a long stop, the clock is trusted only after ten minutes. The broker may never run for an hour. */
+const DOUBTED_MS = 330_000
 
 export type Job = AnyJob<BucketMachine>
 
@@ -30,15 +32,18 @@ export function expiring(budget: TurnBudget): Job {
     delayAfter: key => (key.toString('latin1') === 'slifecycle' ? RETRY_MS : undefined),
     async run(bucket, signal) {
       const scopes = scopesOf((await bucket.read('configuration', { kinds: ['lifecycle'] })).lifecycle ?? [])
+      let delayMs = LIFECYCLE_MS
       for (const scope of scopes) {
         let from: string | undefined
         do {
           await budget.pause()
           signal.throwIfAborted()
-          from = (await bucket.write('expire', { ...scope, from })).next
+          const { next, lagMs = 0 } = await bucket.write('expire', { ...scope, from })
+          if (lagMs > LIFECYCLE_MS) delayMs = DOUBTED_MS
+          from = next
         } while (from)
       }
-      return scopes.length > 0 ? LIFECYCLE_MS : undefined
+      return scopes.length > 0 ? delayMs : undefined
     },
   }
 }
