@@ -34,9 +34,9 @@ export async function* checkEngine(disk: Disk, folder: string): AsyncGenerator<F
 async function* checkLog(disk: Disk, folder: string, kind: 'lsm' | 'btree'): AsyncGenerator<Finding> {
   const start = kind === 'btree' ? await treeSequence(disk, folder) : await tableSequence(disk, folder)
   try {
-    await requireEngineLog(disk, folder)
+    const witness = await requireEngineLog(disk, folder)
     if (!(await disk.exists(`${folder}/wal`))) return
-    const torn = await inspectWal(disk, `${folder}/wal`, start)
+    const torn = await inspectWal(disk, `${folder}/wal`, start, witness)
     if (torn)
       yield {
         kind: 'note',

@@ -2,17 +2,18 @@
  * Opens the write-ahead log of an engine, in the subfolder `wal` of the engine's folder.
  *
  * After a crash, the latest batches are only in the log, and the engine's own files cannot show that they are
- * missing. So the empty file `wal-needed` is beside the log while the engine is open. It is removed when the
+ * missing. So the file `wal-needed` is beside the log while the engine is open. It is removed when the
  * engine is closed with all batches in its own files. If this file is there and the log is not, the engine is
- * refused.
+ * refused. The file is also the log's witness, so a log that has only lost its end is refused too.
  *
  * Invariant: `wal-needed` is created only after the log has a durable segment, and a log always keeps one.
  */
-import { CorruptionError, type Disk, hasCode } from '../../base/disk.ts'
+import { CorruptionError, type Disk, type File, hasCode } from '../../base/disk.ts'
 import type { BatchLog } from './batch-log.ts'
 import type { Replay } from './recovery.ts'
 import { listSegments } from './segment.ts'
 import { openWal, type WalOptions } from './wal.ts'
+import { readWitness, type Witness } from './witness.ts'
 
 const MARKER = 'wal-needed'
 
@@ -22,12 +23,14 @@ export async function openEngineLog(
   replay: Replay,
 ): Promise<BatchLog> {
   const { disk, folder } = options
-  await requireEngineLog(disk, folder)
-  const { wal } = await openWal({ ...options, folder: `${folder}/wal` }, replay)
+  const witness = await requireEngineLog(disk, folder)
+  const { wal } = await openWal({ ...options, folder: `${folder}/wal`, witness }, replay)
+  const close = () => wal.close().finally(() => wal.witnessFile?.close())
   try {
-    await mark(disk, folder)
+    wal.witnessFile = await openMarker(disk, folder)
+    await disk.syncDirectory(folder)
   } catch (error) {
-    await wal.close()
+    await close()
     throw error
   }
   let released = options.start
@@ -41,18 +44,18 @@ export async function openEngineLog(
       return wal.release(sequence)
     },
     async close() {
-      await wal.close()
+      await close()
       // If the file stays, it does no harm as long as the log is there.
       if (released >= wal.end) await disk.remove(`${folder}/${MARKER}`).catch(() => {})
     },
   }
 }
 
-/** Throws `CorruptionError` if the engine in a folder needs its log, and has none. */
-export async function requireEngineLog(disk: Disk, folder: string): Promise<void> {
+/** Returns the witness of an engine's log. Throws `CorruptionError` if the log is needed, and missing. */
+export async function requireEngineLog(disk: Disk, folder: string): Promise<Witness | undefined> {
   const [log, marker] = [`${folder}/wal`, `${folder}/${MARKER}`]
-  if (!(await disk.exists(marker))) return
-  if ((await disk.exists(log)) && (await listSegments(disk, log)).length > 0) return
+  if (!(await disk.exists(marker))) return undefined
+  if ((await disk.exists(log)) && (await listSegments(disk, log)).length > 0) return readWitness(disk, marker)
   throw new CorruptionError(
     log,
     0,
@@ -61,12 +64,12 @@ export async function requireEngineLog(disk: Disk, folder: string): Promise<void
   )
 }
 
-async function mark(disk: Disk, folder: string): Promise<void> {
+async function openMarker(disk: Disk, folder: string): Promise<File | undefined> {
   try {
-    await (await disk.open(`${folder}/${MARKER}`, { mode: 'create' })).close()
+    return await disk.open(`${folder}/${MARKER}`, { mode: 'create' })
   } catch (error) {
     // A store must open on a full disk, so that it can be read and made smaller.
     if (!hasCode(error, 'ENOSPC')) throw error
+    return undefined
   }
-  await disk.syncDirectory(folder)
 }

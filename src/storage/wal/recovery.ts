@@ -17,6 +17,7 @@ import { alignedTo, findLostFrame, framesIn, requireKnownVersion, SECTOR_BYTES }
 import { FrameWalk } from './frame-walk.ts'
 import { listSegments, removeSegment, Segment, segmentName } from './segment.ts'
 import { entriesOf, FRAME_ALIGNMENT, ownerOf } from './wal-entry.ts'
+import type { Witness } from './witness.ts'
 
 /** A function that is called for each entry, in order. The bytes are valid only during the call. */
 export type Replay = (sequence: number, bytes: Buffer) => void
@@ -50,12 +51,13 @@ export async function recoverWal(
   folder: string,
   start: number,
   replay: Replay,
+  witness?: Witness,
 ): Promise<RecoveredWal> {
   const bases = await listSegments(disk, folder)
   if (bases.length === 0) return await beginLog(disk, folder, start)
   const recovery = new Recovery(disk, folder, start, replay)
   const [read, unread] = await recovery.readSegments(bases)
-  const cut = await recovery.findCut(unread)
+  const cut = await recovery.findCut(unread, witness)
   if (cut) await recovery.removeCut(cut, unread)
   // A crash may have destroyed the end of the log, although the engine already has newer entries in its own
   // files. In this case the engine needs nothing from the log, so the log is replaced by an empty one.
@@ -69,12 +71,17 @@ export async function recoverWal(
  * Returns the torn write that `recoverWal` would remove, but changes nothing. Returns undefined if there is
  * none. Throws `CorruptionError` if the log is corrupted.
  */
-export async function inspectWal(disk: Disk, folder: string, start: number): Promise<WalCut | undefined> {
+export async function inspectWal(
+  disk: Disk,
+  folder: string,
+  start: number,
+  witness?: Witness,
+): Promise<WalCut | undefined> {
   const bases = await listSegments(disk, folder)
   if (bases.length === 0) return undefined
   const recovery = new Recovery(disk, folder, start, () => {})
   const [, unread] = await recovery.readSegments(bases)
-  return await recovery.findCut(unread)
+  return await recovery.findCut(unread, witness)
 }
 
 async function beginLog(disk: Disk, folder: string, start: number): Promise<RecoveredWal> {
@@ -161,20 +168,30 @@ class Recovery {
 
   /**
    * Looks for data after the end of the log. Returns the place where this data begins, or undefined if there
-   * is none. Throws `CorruptionError` if the data shows that durable entries are missing.
+   * is none. Throws `CorruptionError` if the data or the witness shows that durable entries are missing.
    */
-  async findCut(unread: readonly number[]): Promise<WalCut | undefined> {
+  async findCut(unread: readonly number[], witness: Witness | undefined): Promise<WalCut | undefined> {
     const path = this.#path(this.#base)
     const rest = (await readWhole(this.#disk, path)).subarray(this.#position)
     const isClean = unread.length === 0 && isZero(rest)
-    if (isClean) return undefined
+    if (!isClean) this.#requireTornRest(rest)
+    for (const base of unread) this.#requireTorn(await readWhole(this.#disk, this.#path(base)), base, 0)
+    if (witness && witness.durableEnd > Math.max(this.end, this.#start)) {
+      const reason =
+        `the log ends here, but entries ${this.end} to ${witness.durableEnd - 1} were durable; ` +
+        `put its files back, or remove ${witness.path} to open the store without these writes`
+      throw new CorruptionError(path, this.#position, reason)
+    }
+    return isClean ? undefined : { file: path, position: this.#position, sequence: this.end }
+  }
+
+  /** Throws unless the bytes after the last intact frame are a torn write. */
+  #requireTornRest(rest: Buffer): void {
     // A newer version of the program may have appended frames of its own format to this segment. They must
     // not be mistaken for a torn write, which would be removed.
     const nextSector = alignedTo(SECTOR_BYTES, this.#position) - this.#position
-    for (const at of [0, nextSector]) requireKnownVersion(rest.subarray(at), path)
+    for (const at of [0, nextSector]) requireKnownVersion(rest.subarray(at), this.#path(this.#base))
     this.#requireTorn(rest, this.#base, this.#position)
-    for (const base of unread) this.#requireTorn(await readWhole(this.#disk, this.#path(base)), base, 0)
-    return { file: path, position: this.#position, sequence: this.end }
   }
 
   /** Removes everything after the end of the log, newest segments first. */

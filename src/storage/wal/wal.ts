@@ -15,7 +15,7 @@
  */
 import { BufferPool } from '../../base/buffer-pool.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
-import { type Disk, hasCode, parentOf } from '../../base/disk.ts'
+import { type Disk, type File, hasCode, parentOf } from '../../base/disk.ts'
 import { FRAME_HEADER_BYTES, sealFrame } from '../frame.ts'
 import type { BatchLog } from './batch-log.ts'
 import { readCheckpoint, removeOldCheckpoints, type WalCheckpoint, writeCheckpoint } from './checkpoint.ts'
@@ -26,6 +26,7 @@ import { removeSegment, Segment, segmentName } from './segment.ts'
 import { SegmentIndex } from './segment-index.ts'
 import type { SyncPolicy } from './sync-policy.ts'
 import { ENTRY_HEADER_BYTES, frameBytes, writeEntry } from './wal-entry.ts'
+import { formatWitness, type Witness } from './witness.ts'
 
 const SEGMENT_BYTES = 64 << 20
 const ROUND_BYTES_MAX = 4 << 20
@@ -46,6 +47,8 @@ export interface WalOptions {
    */
   start?: number
   pool?: BufferPool
+  /** What an earlier run has written to `Wal.witnessFile`. A log that ends before it is damaged. */
+  witness?: Witness | undefined
 }
 
 export interface OpenedWal {
@@ -91,7 +94,13 @@ export async function openWal(
   const checkpoint = await readCheckpoint(disk, folder)
   if (checkpoint) onCheckpoint(checkpoint)
   const start = Math.max(options.start ?? 0, checkpoint?.sequence ?? 0)
-  const { current, sealed, end, recordedEnd, cut } = await recoverWal(disk, folder, start, replay)
+  const { current, sealed, end, recordedEnd, cut } = await recoverWal(
+    disk,
+    folder,
+    start,
+    replay,
+    options.witness,
+  )
   const wal = new Wal(options, current, sealed, end, recordedEnd)
   await removeOldCheckpoints(disk, folder)
   await wal.release(start)
@@ -122,6 +131,8 @@ export class Wal implements BatchLog {
   #timer: Timer | undefined
   #background: Promise<unknown> = Promise.resolve()
   #idle: (() => void)[] = []
+  /** Gets `durableEnd` after each sync, before the appends resolve. The owner of the log closes it. */
+  witnessFile: File | undefined
   readonly counters = { rounds: 0, syncs: 0, entries: 0, bytes: 0 }
 
   constructor(
@@ -312,8 +323,16 @@ export class Wal implements BatchLog {
     this.#end += round.appends.length
     if (round.sync) this.#durableEnd = this.#end
     else this.#syncLater()
+    // The entries are durable even if this fails, and the next sync tries again.
+    if (round.sync && this.witnessFile) await this.#writeWitness(this.witnessFile).catch(() => {})
     for (const [i, append] of round.appends.entries()) append.resolve(first + i)
     for (const waiter of round.waiters) waiter.resolve(this.#durableEnd)
+  }
+
+  async #writeWitness(file: File): Promise<void> {
+    const bytes = formatWitness(this.#durableEnd)
+    if (this.#ownWrites.mayWrite(bytes.length)) this.#ownWrites.run(() => file.writeNow(0, bytes))
+    else await file.write(0, [bytes])
   }
 
   async #writeFrame(round: Round): Promise<void> {
