@@ -94,7 +94,6 @@ test.each([
     await fill(first)
     await rollWith(first)
     await first.cleaner.run()
-    if (suffix === '.guard') await first.log.segments[0]!.writeGuard() // only compaction knows the end offset
     await first.directory.checkpoint()
     const path = `${FOLDER}/${segmentName(0, suffix)}`
     const before = await readWhole(first.disk, path)

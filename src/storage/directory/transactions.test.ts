@@ -248,3 +248,15 @@ test('a producer whose marker was compacted away has no open transaction, even i
   const { log } = await openOneLog(COMPACTED, { disk })
   expect(log.producers.lastStableOffset(log.endOffset)).toBe(log.endOffset)
 })
+
+test('records stay aborted if the segment with their marker is missing', async () => {
+  const one = await writeSome()
+  one.log.roll()
+  await write(one, 2, 'g')
+  await one.close()
+  one.disk.lose(`${FOLDER}/${segmentName(7, '.log')}`)
+  const reopen = () => openOneLog({}, { disk: one.disk.afterCrash() })
+  expect(await abortedIn(await reopen(), 0, 5)).toEqual(ALL)
+  one.disk.lose(`${FOLDER}/${segmentName(7, '.txnindex')}`)
+  await expect(abortedIn(await reopen(), 0, 5)).rejects.toThrow('its segment is missing')
+})

@@ -49,6 +49,8 @@ interface Part {
   transactions: AbortedTransactions | undefined
   /** True if the file has the transactions that are in memory. */
   isWritten: boolean
+  /** True if the segment is missing. Its markers may have aborted records that earlier segments still serve. */
+  isOrphan?: boolean
   loading?: Promise<void> | undefined
 }
 
@@ -123,6 +125,11 @@ export class AbortedIndex {
       index.#parts = [...index.#parts, part]
       if (segment > end.segment || (segment === end.segment && end.position === 0)) index.#clear(part)
       else if (segment === end.segment) await index.#openLast(log, part)
+    }
+    const present = new Set(log.segments.map(({ baseOffset }) => baseOffset))
+    for (const summary of summaries) {
+      if (present.has(summary.segment) || !(await isHole(log, summary.segment))) continue
+      Object.assign(index.#partOf(summary.segment), { summary, transactions: undefined, isOrphan: true })
     }
     return index
   }
@@ -277,6 +284,8 @@ export class AbortedIndex {
       part.isWritten = bytes.length === file.length
       return
     }
+    if (part.isOrphan)
+      throw new CorruptionError(path, 0, 'it cannot be rebuilt, because its segment is missing')
     const { logger } = this.#environment
     logger.warn({ event: 'index-rebuilt', file: path }, `rebuilding ${path} from the batches`)
     part.transactions = await restoreAborted(this.#environment, log, segment)
@@ -297,6 +306,12 @@ export function findSummarized(file: Buffer, { count, crc }: AbortedSummary): Bu
   const bytes = file.subarray(0, count * ABORTED_ENTRY_BYTES)
   const isWhole = bytes.length === count * ABORTED_ENTRY_BYTES && crc32c(bytes, 0, bytes.length) === crc
   return isWhole ? bytes : undefined
+}
+
+/** Returns whether the segment that began at an offset is lost, and was not deleted or merged into another. */
+async function isHole({ segments }: DurableLog, offset: number): Promise<boolean> {
+  const before = segments.findLast(({ baseOffset }) => baseOffset < offset)
+  return before?.endOffset !== undefined && (await before.expectedEnd(offset)) <= offset
 }
 
 function summarize(segment: number, count: number, bytes: Buffer): AbortedSummary {

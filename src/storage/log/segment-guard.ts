@@ -9,6 +9,7 @@ import type { LogEnvironment } from './log-environment.ts'
 /** The members of `Segment` that these functions use. */
 interface GuardedSegment {
   readonly baseOffset: number
+  readonly endOffset: number | undefined
   readonly sizeBytes: number
   file(suffix: '.guard'): string
   read(position: number, length: number): Promise<Buffer>
@@ -55,5 +56,5 @@ export async function writeGuard({ disk }: LogEnvironment, segment: GuardedSegme
   for (let position = 0; position < segment.sizeBytes; position += CHUNK_BYTES) {
     builder.add(await segment.read(position, CHUNK_BYTES))
   }
-  await replaceFile(disk, segment.file('.guard'), builder.format())
+  await replaceFile(disk, segment.file('.guard'), builder.format(segment.endOffset))
 }
