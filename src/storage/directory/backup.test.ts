@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { copyFolder } from '../../../test/support/copied-folder.ts'
+import { damageFile } from '../../../test/support/file-damages.ts'
 import {
   append,
   cleanerOf,
@@ -54,6 +55,25 @@ test('a backup opens as a folder that was closed cleanly, and its broker continu
   expect(directories).toEqual([COPY])
   expect(partitions).toMatchObject([{ name: 'events-0', startOffset: 0, endOffset: 3, missing: [] }])
   expect(await recordsOfCopy(one.disk)).toEqual(['0 a=1', '1 b=1', '2 c=1'])
+})
+
+test('the backup of a stopped broker reports a partition whose folder is missing', async () => {
+  const one = await openFolder()
+  await append(one, [{ key: 'a', value: '1' }])
+  await one.close()
+  one.disk.lose(`${ROOT}/events-0`)
+  expect((await backUpOf(one)).damaged).toMatchObject([{ name: 'events-0' }])
+})
+
+test('a truncated journal fails a check and a backup, until a repair keeps what is left', async () => {
+  const one = await openFolder()
+  for (const key of ['a', 'b']) await append(one, [{ key, value: '1' }])
+  const [disk, file] = [one.disk.crash(), `${ROOT}/journal/00000000.journal`]
+  await damageFile(disk, file, 'truncated before its last entry')
+  expect(await Array.fromAsync(checkDirectory(disk, ROOT))).toMatchObject([{ kind: 'damage', file }])
+  await expect(backUpOf({ ...one, disk })).rejects.toMatchObject({ file })
+  await repairCopy({ disk, clock: one.clock, root: ROOT, isSurelyCopy: true })
+  expect(linesOf(await readAll((await openOneLog({}, { disk })).log))).toEqual(['0 a=1'])
 })
 
 test('the target must be an empty folder outside the data folder', async () => {

@@ -21,6 +21,7 @@
  */
 import type { Clock } from '../../base/clock.ts'
 import {
+  CorruptionError,
   type Disk,
   hasCode,
   LockedError,
@@ -33,11 +34,13 @@ import { listJournalFiles } from '../journal/journal-files.ts'
 import { readJournal } from '../journal/journal-recovery.ts'
 import { readPartitionMetadata } from '../log/partition-metadata.ts'
 import { folderName, parseFolderName, parseSegmentName } from '../log/segment-names.ts'
+import { Catalogue } from './catalogue.ts'
 import { CHECKPOINT_FILE, readCheckpoint, writeCheckpoint } from './checkpoint.ts'
+import { readCopiedJournal } from './copied-directory.ts'
 import { type CopiedDirectory, copyCut } from './cut-backup.ts'
 import { NoCutError, requestSnapshot, SNAPSHOT_FILE } from './cut-files.ts'
 import { DataFolderError, INCOMPLETE_FILE, requireIdentity } from './data-folder.ts'
-import { META_FILE } from './folder-identity.ts'
+import { type FolderIdentity, META_FILE } from './folder-identity.ts'
 import { type CopyWork, copyFile, PartitionBackup } from './partition-backup.ts'
 import { type RestoredPartition, restoreCopy } from './restore-copy.ts'
 import { REMAINS_FOLDER } from './settled-copy.ts'
@@ -254,7 +257,8 @@ async function copyJournal(work: CopyWork, { from, to, identity }: CopiedDirecto
     const checkpoint = await readCheckpoint(disk, to)
     const { damage } = await readJournal(disk, `${to}/journal`, tag, checkpoint, { isMoving })
     if (!damage) return
-    if (tries === JOURNAL_TRIES) throw damage
+    if (tries === JOURNAL_TRIES)
+      throw new CorruptionError(from + damage.file.slice(to.length), damage.position, damage.reason)
   }
 }
 
@@ -289,7 +293,7 @@ async function finish(
   { from, to: root, identity }: CopiedDirectory,
   done: BackedUp,
 ): Promise<void> {
-  await forgetDeleted(disk, root)
+  await forgetDeleted(disk, root, identity, done.wasRunning || done.flaws.length > 0)
   const partitions = await restoreCopy(
     { disk, clock, root, identity },
     { onPartition: onCheck, keepsGuards: true },
@@ -321,13 +325,24 @@ async function finish(
 
 /**
  * Removes replicas from the copied checkpoint if they were deleted, or moved to another directory, after the
- * checkpoint was copied.
+ * checkpoint was copied. Unless the broker has run meanwhile, its journal names them all, and any other missing
+ * folder is damage.
  */
-async function forgetDeleted(disk: Disk, root: string): Promise<void> {
+async function forgetDeleted(
+  disk: Disk,
+  root: string,
+  identity: FolderIdentity,
+  hasRun: boolean,
+): Promise<void> {
   const checkpoint = (await readCheckpoint(disk, root))!
   const names = new Set(await disk.list(root))
-  const replicas = checkpoint.replicas.filter(
-    ({ hasFolder, topic, partition }) => !hasFolder || names.has(folderName(topic, partition)),
+  const catalogue = new Catalogue(
+    checkpoint,
+    (await readCopiedJournal(disk, root, identity, checkpoint)).entries,
   )
+  const replicas = checkpoint.replicas.filter(one => {
+    const isMissing = one.hasFolder && !names.has(folderName(one.topic, one.partition))
+    return !(isMissing && (hasRun || catalogue.isRemoved(one)))
+  })
   await writeCheckpoint(disk, root, { ...checkpoint, replicas })
 }
