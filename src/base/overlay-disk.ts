@@ -14,12 +14,23 @@ import { systemError } from './memory/disk-faults.ts'
 
 const PAGE_BYTES = 4_096
 
+/** Calls `work` with an overlay of a disk, and then drops all that it has changed. */
+export async function withOverlay<Result>(
+  disk: Disk,
+  work: (overlay: Disk) => Promise<Result>,
+): Promise<Result> {
+  const overlay = new OverlayDisk(disk)
+  return work(overlay).finally(() => overlay.close())
+}
+
 export class OverlayDisk implements Disk {
   readonly #lower: Disk
   /** The files that were changed, created or removed. Removed files are null. */
   readonly #upper = new Map<string, Layers | null>()
 
   readonly #newFolders = new Set<string>()
+  /** The open files of the lower disk, including those that were replaced or removed since. */
+  readonly #opened: File[] = []
 
   constructor(lower: Disk) {
     this.#lower = lower
@@ -42,6 +53,7 @@ export class OverlayDisk implements Disk {
     if (!layers || mode === 'replace') {
       const isEmpty = isMissing || mode === 'replace'
       layers = new Layers(isEmpty ? undefined : await this.#lower.open(path, { mode: 'read' }))
+      if (layers.lower) this.#opened.push(layers.lower)
       await layers.measure()
       this.#upper.set(path, layers)
     }
@@ -84,12 +96,13 @@ export class OverlayDisk implements Disk {
   }
 
   async exists(path: string): Promise<boolean> {
+    if (this.#newFolders.has(path)) return true
     const layers = this.#upper.get(path)
     return layers === undefined ? this.#lower.exists(path) : layers !== null
   }
 
-  birthOf(path: string): Promise<string | undefined> {
-    return this.#lower.birthOf(path)
+  async birthOf(path: string): Promise<string | undefined> {
+    return this.#upper.has(path) ? undefined : this.#lower.birthOf(path)
   }
 
   async syncDirectory(): Promise<void> {}
@@ -104,7 +117,7 @@ export class OverlayDisk implements Disk {
 
   /** Closes the files of the lower disk. */
   async close(): Promise<void> {
-    await Promise.all([...this.#upper.values()].map(layers => layers?.lower?.close()))
+    await Promise.all(this.#opened.splice(0).map(file => file.close()))
   }
 }
 
@@ -148,7 +161,12 @@ class Layers {
     for (let done = 0; done < bytes.length; ) {
       const inPage = (position + done) % PAGE_BYTES
       const count = Math.min(PAGE_BYTES - inPage, bytes.length - done)
-      this.#pageAt(position + done - inPage).set(bytes.subarray(done, done + count), inPage)
+      const [start, part] = [position + done - inPage, bytes.subarray(done, done + count)]
+      const isNew = !this.#pages.has(start / PAGE_BYTES)
+      const page = this.#pageAt(start)
+      // Recovery writes many bytes again as they are. They need no memory.
+      if (isNew && page.subarray(inPage, inPage + count).equals(part)) this.#pages.delete(start / PAGE_BYTES)
+      else page.set(part, inPage)
       done += count
     }
     this.size = Math.max(this.size, position + bytes.length)

@@ -121,7 +121,7 @@ export function registrationOf(
 }
 
 /** A node without others is its own controller, whatever its settings say. */
-function rolesOf(config: Config): number {
+export function rolesOf(config: Config): number {
   const roles = config.value('process.roles')
   const isController = roles.includes('controller') || !config.quorum
   return (roles.includes('broker') ? NodeRole.BROKER : 0) + (isController ? NodeRole.CONTROLLER : 0)

@@ -3,10 +3,13 @@ import { GuardedDisk } from '../base/disks/guarded-disk.ts'
 import { LockWatch } from '../base/lock-watch.ts'
 import type { Logger } from '../base/logger.ts'
 import type { World } from '../base/world.ts'
+import { inspectFolders } from '../cluster/folder-inspection.ts'
 import { ClusterId } from '../cluster/links/cluster-id.ts'
+import type { LevelRange } from '../cluster/metadata/feature-level.ts'
 import { type DataFolder, openDataFolders, storeCluster } from '../storage/directory/data-folder.ts'
 import { LogDirectory, type LogDirectoryOptions } from '../storage/directory/log-directory.ts'
 import { restoreIfCopied } from '../storage/directory/restore-copy.ts'
+import { rolesOf } from './cluster-options.ts'
 import { openFilesMaxOf } from './connections/descriptors.ts'
 import { inflateLimitsOf } from './settings/inflate-limits.ts'
 import type { Config } from './settings/load.ts'
@@ -15,24 +18,34 @@ import { derivedClusterId } from './settings/quorum.ts'
 interface DirectoryOptions extends World {
   config: Config
   logger: Logger
+  levels?: LevelRange
 }
 
 /**
  * Locks every log directory, and reads the ids in its `meta.properties`. A new directory gets new ids. Throws
- * if the directories belong to different clusters.
+ * if this broker cannot use the directories, and has then changed none of them.
  */
 export async function openFolders(
-  { config, disk, random, logger }: DirectoryOptions,
+  { config, disk, clock, random, logger, levels }: DirectoryOptions,
   stops: (() => Promise<void> | void)[],
 ): Promise<DataFolder[]> {
   const { nodeId, quorum } = config
   const roots = config.logDirs.map(name => disk.absolute(name))
+  const node = {
+    disk,
+    clock,
+    nodeId,
+    levels,
+    quorum: quorum ?? undefined,
+    registration: { roles: rolesOf(config) },
+  }
   const folders = await openDataFolders(disk, roots, {
     nodeId,
     clusterId: config.value('loggerhead.cluster.id') ?? undefined,
     clusterIdOrigin: config.origin('loggerhead.cluster.id'),
     newClusterId: quorum ? derivedClusterId(quorum) : undefined,
     holder: `loggerhead, node ${nodeId}`,
+    inspect: used => inspectFolders(node, used),
     random,
     logger,
   })
@@ -106,7 +119,7 @@ export async function openDirectories(
         identity: () => folder.identity,
         directoryId,
         wasUsed: folder.wasUsed,
-        hasOthers: Boolean(config.quorum),
+        toleratesDamage: Boolean(config.quorum),
         journalBytes,
         openFilesMax,
         inflateLimits,

@@ -101,9 +101,16 @@ export async function startNode(node: StartingNode): Promise<void> {
   await node.lostReplicas?.start()
 }
 
+/** The settings that decide which folders a node can use. */
+export interface NodeShape {
+  /** Undefined if the node is alone. */
+  readonly quorum?: { readonly mayFound?: boolean | undefined } | undefined
+  readonly registration: Pick<ClusterOptions['registration'], 'roles'>
+}
+
 /** Throws if the folders have data that this node could not serve in its cluster. */
-function requireFittingFolders(
-  { quorum, registration, directories }: ClusterOptions,
+export function requireFittingFolders(
+  { quorum, registration, directories }: NodeShape & Pick<ClusterOptions, 'directories'>,
   root: string,
   isGrowing: boolean,
 ): void {

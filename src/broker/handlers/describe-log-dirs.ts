@@ -28,7 +28,10 @@ export const describeLogDirs = handler(DescribeLogDirs, {
     const replicas = replicasOf(broker.cluster, isWanted)
     const results = broker.directories.map(directory => describe(directory, replicas, broker))
     if (keysTimeoutMs > 0) return withKeys(results, keysTimeoutMs, broker, session)
-    const warnings = [broker.agreement.problem, broker.time.problem].flatMap(
+    const journals = broker.directories.map(
+      ({ problem }) => problem && `broker ${broker.cluster.nodeId}: ${problem}`,
+    )
+    const warnings = [broker.agreement.problem, broker.time.problem, ...journals].flatMap(
       text => text?.slice(0, PROBLEM_LENGTH_MAX) ?? [],
     )
     return { results, warnings, remoteProblem: broker.remote?.problem?.slice(0, PROBLEM_LENGTH_MAX) ?? '' }

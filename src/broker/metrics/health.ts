@@ -59,6 +59,7 @@ export function healthOf(
   return [
     ...checksOf({ ...parts, clusterHealth: clusterHealthOf(parts) }),
     ...damageChecks(parts.directories),
+    ...journalChecks(parts.directories),
     ...warning('settings', parts.agreement.problem),
     ...warning('clock', parts.time.problem),
   ]
@@ -67,6 +68,10 @@ export function healthOf(
 /** Reports a problem with which the broker stays ready, so that a rollout can go on and fix it. */
 function warning(name: string, reason: string | undefined): HealthCheck[] {
   return reason === undefined ? [] : [{ name, ok: true, reason }]
+}
+
+function journalChecks(directories: readonly LogDirectory[]): HealthCheck[] {
+  return warning('journal', directories.find(({ problem }) => problem)?.problem)
 }
 
 /** Damaged segments do not make a broker unready. It serves all other records. */

@@ -65,6 +65,8 @@ async function importFolders(
   const world = { disk: new NodeDisk(), clock: new NodeClock(), roots }
   if (options.undo) {
     const { returnToKafka } = await import('../../cluster/kafka-import/kafka-return.ts')
+    const { requireKnownLevel } = await import('../../cluster/folder-inspection.ts')
+    for (const root of roots) await requireKnownLevel(world, root)
     const { unknown } = await returnToKafka(world)
     await printLines(returnedLines(roots, unknown))
     return

@@ -61,6 +61,8 @@ async function repair(
   { topicPartition, cutAt, copy = false }: RepairOptions,
   progress: ReadProgress,
 ): Promise<void> {
+  const { requireKnownLevel } = await import('../../cluster/folder-inspection.ts')
+  await requireKnownLevel({ disk: new NodeDisk(), clock: new NodeClock() }, dir)
   if (topicPartition === undefined) {
     if (cutAt !== undefined) throw new UsageError('--cut-at: name the partition with --topic-partition')
     return restore(dir, copy, progress)

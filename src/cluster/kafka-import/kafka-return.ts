@@ -16,6 +16,7 @@ import {
 } from '../../storage/directory/data-folder.ts'
 import type { FolderIdentity } from '../../storage/directory/folder-identity.ts'
 import { emptyJournal } from '../../storage/directory/offline-directory.ts'
+import { rehearse } from '../../storage/directory/rehearsal.ts'
 import { parseFolderName } from '../../storage/log/segment-names.ts'
 import {
   asideMetadata,
@@ -56,6 +57,7 @@ export async function returnToKafka({ disk, clock, roots }: ReturnOptions): Prom
     }
     if (imported.length === 0)
       throw new DataFolderError(`${roots.join(' and ')} belongs to Apache Kafka already.`)
+    for (const folder of ours) await rehearse(disk, overlay => settle(overlay, clock, folder))
     for (const folder of ours) await settle(disk, clock, folder)
     const unknown = await findUnknownTopics(disk, roots)
     for (const root of await metadataFirst(disk, imported)) {

@@ -85,7 +85,11 @@ export async function followUuid(options: ClusterUuidOptions): Promise<void> {
  * Throws if another broker of the cluster has registered one of the log directories. Somebody has then copied
  * the folder of that broker, and changed `node.id` in its `meta.properties`.
  */
-function requireOwnFolders({ metadata, directories, controller: { nodeId } }: ClusterUuidOptions): void {
+export function requireOwnFolders({
+  metadata,
+  directories,
+  controller: { nodeId },
+}: Pick<ClusterUuidOptions, 'metadata' | 'directories' | 'controller'>): void {
   for (const [otherId, { incarnationId, presentDirectories }] of metadata.registrations) {
     // A single broker may have changed its id. It has registered without an incarnation.
     if (otherId === nodeId || incarnationId === ZERO_UUID) continue

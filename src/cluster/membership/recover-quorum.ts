@@ -9,9 +9,12 @@
  * foreign from now on, and keep their data. Another survivor can follow with its folder (`followRecovery`).
  */
 import { describeCluster } from '../../base/cluster-identity.ts'
+import { withOverlay } from '../../base/overlay-disk.ts'
 import type { Random } from '../../base/random.ts'
+import { METADATA_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { DataFolderError, writeIdentity } from '../../storage/directory/data-folder.ts'
 import type { FolderIdentity } from '../../storage/directory/folder-identity.ts'
+import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import { type OfflineDirectory, withDirectory } from '../../storage/directory/offline-directory.ts'
 import { DEFAULT_LOG_SETTINGS } from '../../storage/log/log-settings.ts'
 import { METADATA_LOG } from '../metadata/metadata-log.ts'
@@ -99,8 +102,24 @@ export function parseRecoveryPoint(text: string): RecoveryPoint | undefined {
   return { clusterUuid, formerUuid, newestTerm: Number(term), endOffset: Number(end) }
 }
 
-/** Opens a folder, and stores the UUID and the voters that `plan` returns. */
-function changeQuorum(
+/** Reads the metadata of a folder, and changes no file. Returns undefined if there is none. */
+function readQuorum(folder: OfflineDirectory) {
+  const read = async (directory: LogDirectory) => {
+    if (!directory.holds(METADATA_LOG)) return undefined
+    const log = await directory.openLog(METADATA_LOG, METADATA_TOPIC, DEFAULT_LOG_SETTINGS)
+    const hardState = directory.hardStateOf(METADATA_LOG)
+    const { members } = hardState.voters
+    if (log.damage) throw log.damage
+    if (members.length === 0 && log.endOffset === 0) return undefined // the broker was never added to its cluster
+    const { term: newestTerm, endOffset } = directory.lossOf(METADATA_LOG) ?? log
+    const own = metadataReplicaId(folder.identity.nodeId, directory.rollback.voterId ?? directory.directoryId)
+    return { state: { voters: members.map(nodeOf), newestTerm, endOffset }, hardState, own }
+  }
+  return withOverlay(folder.disk, disk => withDirectory({ ...folder, disk }, read))
+}
+
+/** Stores the UUID and the voters that `plan` returns. If it returns none, the folder stays as it is. */
+async function changeQuorum(
   folder: OfflineDirectory,
   plan: (
     state: QuorumState,
@@ -108,25 +127,19 @@ function changeQuorum(
     own: ReplicaId,
   ) => Promise<{ point: RecoveryPoint; voters: Voters } | undefined>,
 ): Promise<Recovered | undefined> {
+  const found = await readQuorum(folder)
+  if (!found) return undefined
+  const { state, hardState, own } = found
+  const change = await plan(state, hardState.voters, own)
+  if (!change) return state
+  const { point, voters } = change
   // The checkpoint at the end copies this object.
   const identity: FolderIdentity = { ...folder.identity }
   return withDirectory({ ...folder, identity }, async directory => {
     directory.followsOthers = true
-    if (!directory.holds(METADATA_LOG)) return undefined
     for (const { topic, ...replica } of [...directory.replicas])
       await directory.openLog(replica, topic, DEFAULT_LOG_SETTINGS)
     await directory.start()
-    const log = directory.findLog(METADATA_LOG)!
-    const hardState = directory.hardStateOf(METADATA_LOG)
-    const { members } = hardState.voters
-    if (log.damage) throw log.damage
-    if (members.length === 0 && log.endOffset === 0) return undefined // the broker was never added to its cluster
-    const { term: newestTerm, endOffset } = directory.lossOf(METADATA_LOG) ?? log
-    const state = { voters: members.map(nodeOf), newestTerm, endOffset }
-    const own = metadataReplicaId(identity.nodeId, directory.rollback.voterId ?? directory.directoryId)
-    const change = await plan(state, hardState.voters, own)
-    if (!change) return state
-    const { point, voters } = change
     const storeVoters = () => directory.changeHardState(METADATA_LOG, { ...hardState, voters })
     // If the power fails in between, no broker may have the old UUID and vote alone, and no follower may have
     // the new UUID and campaign.

@@ -15,6 +15,7 @@ import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import { buildBatch, readRecords } from '../../protocol/record.ts'
 import { baseOffsetOf, batchBytesOf, lastOffsetOf, leaderEpochOf } from '../../protocol/record-batch.ts'
 import type { LogIdentity } from '../../storage/journal/journal-entry.ts'
+import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import type { OffsetAndEpoch } from '../../storage/log/replica-checkpoint.ts'
 import type { Replica } from '../replica/replica.ts'
 import { decodeChange, encodeChange, type MetadataChange } from './metadata-records.ts'
@@ -212,14 +213,10 @@ export class MetadataLog {
   }
 
   #replayBatch(part: Buffer, at: number, note: (changes: readonly MetadataChange[]) => void): void {
-    const place = { term: leaderEpochOf(part, at), offset: lastOffsetOf(part, at) }
+    const place = placeOf(part, at)
     const own = this.#own
     const isOwn = own?.baseOffset === baseOffsetOf(part, at) && own.term === place.term
-    const changes = isOwn
-      ? own.changes
-      : readRecords(part, at)
-          .filter(({ key }) => key !== null)
-          .map(({ key, value }) => decodeChange(key!, value))
+    const changes = isOwn ? own.changes : changesOf(part, at)
     note(changes)
     const applied = this.#replay(changes, place)
     applied?.catch(() => {}) // if nobody waits for it, `Replay` has logged the error
@@ -239,6 +236,33 @@ export class MetadataLog {
     this.counters.commitMs += ms
     this.counters.commitMsMax = Math.max(this.counters.commitMsMax, ms)
   }
+}
+
+/** Reads all batches of a metadata log that no replica uses, committed or not. Throws if it is damaged. */
+export async function readChanges(
+  log: PartitionLog,
+  visit: (...batch: Parameters<Replay>) => void,
+): Promise<void> {
+  if (log.damage) throw log.damage
+  for (let offset = log.startOffset; offset < log.durableEnd; ) {
+    const { parts, refs, nextOffset } = await log.read(offset, READ_BYTES, log.durableEnd, true)
+    for (const part of parts)
+      for (let at = 0; at < part.length; at += batchBytesOf(part, at))
+        visit(changesOf(part, at), placeOf(part, at))
+    for (const ref of refs) ref.release()
+    if (nextOffset === offset) return
+    offset = nextOffset
+  }
+}
+
+function changesOf(part: Buffer, at: number): MetadataChange[] {
+  return readRecords(part, at)
+    .filter(({ key }) => key !== null)
+    .map(({ key, value }) => decodeChange(key!, value))
+}
+
+function placeOf(part: Buffer, at: number): OffsetAndEpoch {
+  return { term: leaderEpochOf(part, at), offset: lastOffsetOf(part, at) }
 }
 
 /** Throws an error of the log in the words of the controller, who leads it. */

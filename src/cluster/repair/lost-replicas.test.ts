@@ -6,6 +6,7 @@
 import { describe, expect, test } from 'vitest'
 import { cutLog, recoverFolder, restoreSnapshot, takeSnapshot } from '../../../test/simulation/operator.ts'
 import { copyFolder } from '../../../test/support/copied-folder.ts'
+import { damageFile } from '../../../test/support/file-damages.ts'
 import { forgetWhileAnotherLags, OperatedCluster } from '../../../test/support/operated-cluster.ts'
 import { readWhole } from '../../base/disk.ts'
 import { ElectionType, electLeaders } from '../../client/admin/elections.ts'
@@ -265,6 +266,28 @@ describe('a damaged folder is kept until its replica is whole again', () => {
       await world.expectNothingLost()
     }))
 })
+
+test('a damaged journal is kept, and health warns until an operator deletes it', () =>
+  OperatedCluster.play(async world => {
+    world.kill(2)
+    await damageFile(
+      world.host(2).boot().disk,
+      '/data/journal/00000000.journal',
+      'zeroed from its last entry on',
+    )
+    await world.start(2)
+    await world.stop(2)
+    await world.start(2)
+    const warning = () =>
+      world.cluster.brokers
+        .get(2)!
+        .health()
+        .find(({ name }) => name === 'journal')?.reason
+    const [kept] = warning()!.split(' ')
+    expect(await world.host(2).disk.list(kept!)).toContain('00000000.journal')
+    world.host(2).disk.lose(kept!)
+    await world.cluster.until(() => warning() === undefined)
+  }))
 
 test('a broker whose folder is emptied while it runs stops, and confirms nothing more', () =>
   OperatedCluster.play(async world => {

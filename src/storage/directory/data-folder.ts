@@ -43,6 +43,9 @@ export interface DataFolder {
   wasUsed: boolean
 }
 
+/** A folder that an earlier start has given its id. */
+export type UsedFolder = Pick<DataFolder, 'root' | 'identity'>
+
 /** Thrown if a folder cannot be used. The message says why, and what the operator can do. */
 export class DataFolderError extends Error {
   override name = 'DataFolderError'
@@ -78,6 +81,8 @@ export interface OpenFoldersOptions {
   newClusterId?: string | undefined
   /** Name of this process. If another process finds the folder locked, its error message shows this name. */
   holder: string
+  /** Called before any file is changed. Rejects to refuse the folders. */
+  inspect?: (folders: readonly UsedFolder[]) => Promise<void>
   random: Random
   logger: Logger
 }
@@ -102,7 +107,15 @@ export async function openDataFolders(
 ): Promise<DataFolder[]> {
   // The folders are checked before they are locked, because locking creates files, and a refused folder must
   // not change.
-  await identify(disk, roots, options)
+  const owners = await identify(disk, roots, options)
+  const used = owners.flatMap((owner, index) =>
+    owner ? { root: roots[index]!, identity: owner.identity } : [],
+  )
+  await options.inspect?.(used).catch(async error => {
+    // The files of a running broker change while they are read, and may look damaged.
+    for (const { root } of used) await requireUnused(disk, root, options.holder)
+    throw error
+  })
   const locks = await lockFolders(disk, roots, options.holder)
   try {
     const found = await identify(disk, roots, options)
@@ -180,6 +193,11 @@ export async function requireIdentity(disk: Disk, root: string): Promise<FolderI
       `${root} has a data folder for each broker: name one of them, such as ${root}/1.`,
     )
   throw new DataFolderError(`${root} is not a data folder: it has no ${META_FILE}.`)
+}
+
+/** Throws `LockedError` if a process has locked the folder. Changes no file. */
+async function requireUnused(disk: Disk, root: string, holder: string): Promise<void> {
+  if (await disk.exists(`${root}/.lock`)) await (await disk.lock(root, holder, { isShared: true })).release()
 }
 
 /** Locks all folders. If one of them cannot be locked, none stays locked. */

@@ -30,20 +30,20 @@ const KEPT_JOURNAL = `${JOURNAL_FOLDER}.damaged`
 
 /**
  * Reads the checkpoint and the journal. Throws CorruptionError if the checkpoint is damaged, or if the
- * journal is and `hasOthers` is false.
+ * journal is and `toleratesDamage` is false.
  */
 export async function readDirectoryState(
   disk: Disk,
   root: string,
   directoryId: Buffer,
-  hasOthers = false,
+  toleratesDamage = false,
 ): Promise<DirectoryState> {
   const folder = `${root}/${JOURNAL_FOLDER}`
   const hasJournal = (await listJournalFiles(disk, folder)).length > 0
   const checkpoint = await readOwnCheckpoint(disk, root, hasJournal)
   const contents = await readJournal(disk, folder, directoryId, checkpoint)
   const { damage } = contents
-  if (damage && !hasOthers) {
+  if (damage && !toleratesDamage) {
     const remedy = `Acknowledged records may be missing. Put the file back, or restore a backup. To go on with the records that are left: loggerhead repair ${root} --copy`
     throw new CorruptionError(damage.file, damage.position, `${damage.reason}. ${remedy}`)
   }
@@ -67,6 +67,12 @@ export async function keepDamagedJournal(
   )
   await disk.makeDirectory(folder)
   await disk.rename(folder, kept)
+}
+
+/** Returns the path of a folder that `keepDamagedJournal` has renamed, or undefined if there is none. */
+export async function findKeptJournal(disk: Disk, root: string): Promise<string | undefined> {
+  const name = (await disk.list(root)).find(one => one.startsWith(KEPT_JOURNAL))
+  return name && `${root}/${name}`
 }
 
 async function readOwnCheckpoint(

@@ -48,7 +48,12 @@ import { Catalogue } from './catalogue.ts'
 import type { RollbackState, Run } from './checkpoint.ts'
 import { CheckpointWriter } from './checkpoint-writer.ts'
 import { closeCleanly } from './clean-close.ts'
-import { type DirectoryState, keepDamagedJournal, readDirectoryState } from './directory-state.ts'
+import {
+  type DirectoryState,
+  findKeptJournal,
+  keepDamagedJournal,
+  readDirectoryState,
+} from './directory-state.ts'
 import type { FolderIdentity } from './folder-identity.ts'
 import { takeOffline, takeSharedOffline } from './offline-log.ts'
 import { type KeptStage, PartitionFolders } from './partition-folders.ts'
@@ -75,7 +80,7 @@ export interface LogDirectoryOptions {
   /** True if the directory had its id before this start. Without a checkpoint, it has then lost its votes. */
   wasUsed?: boolean
   /** True in a cluster. A damaged journal then makes all replicas count as lost, instead of being refused. */
-  hasOthers?: boolean
+  toleratesDamage?: boolean
   journalBytes: number
   openFilesMax?: number
   inflateLimits?: InflateLimits
@@ -150,7 +155,9 @@ export class LogDirectory {
   /** True if the checkpoint or frames of the journal were missing. Each replica then counts as lost. */
   readonly #hasForgotten: boolean
   /** The damage that this start has found in the journal. */
-  readonly journalDamage: CorruptionError | undefined
+  readonly #journalDamage: CorruptionError | undefined
+  /** Path of a damaged journal that the operator has not deleted yet. */
+  #keptJournal: string | undefined
   /** True if the newest records of the metadata log may still have to arrive from other brokers. */
   followsOthers = false
   /**
@@ -179,7 +186,7 @@ export class LogDirectory {
     this.metadataTerm = checkpoint?.metadataTerm ?? -1
     this.#hasForgotten = lacksFrames || (!checkpoint && options.wasUsed === true)
     this.rollback = { ...checkpoint?.rollback, ...(this.#hasForgotten && { isPending: true }) }
-    this.journalDamage = contents.damage
+    this.#journalDamage = contents.damage
     this.runs = checkpoint?.runs
     this.#entries = contents.entries
     this.#catalogue = new Catalogue(checkpoint, this.#entries)
@@ -247,8 +254,8 @@ export class LogDirectory {
 
   /** Reads the checkpoint and the journal. Throws CorruptionError as `readDirectoryState` does. */
   static async open(options: LogDirectoryOptions): Promise<LogDirectory> {
-    const { disk, root, directoryId, hasOthers } = options
-    const state = await readDirectoryState(disk, root, directoryId, hasOthers)
+    const { disk, root, directoryId, toleratesDamage } = options
+    const state = await readDirectoryState(disk, root, directoryId, toleratesDamage)
     const { time = new RetentionClock(options.clock) } = options
     if (state.checkpoint?.timeMs !== undefined)
       time.resumeFrom(state.checkpoint.timeMs, state.checkpoint.clockHistory)
@@ -276,6 +283,15 @@ export class LogDirectory {
    */
   get ignoresCase(): boolean {
     return this.#folders.ignoresCase
+  }
+
+  /** A warning for the operator after the journal was damaged. Otherwise undefined. */
+  get problem(): string | undefined {
+    const path = this.#keptJournal
+    return (
+      path &&
+      `${path} is a damaged journal: partitions without other replicas may have lost their newest records. Delete it to end this warning`
+    )
   }
 
   get isOffline(): boolean {
@@ -518,7 +534,8 @@ export class LogDirectory {
     this.#entries.clear()
     this.#catalogue.beginStart()
     await this.#checkpoints.request()
-    if (this.journalDamage) await keepDamagedJournal(this.#options, this.journalDamage)
+    if (this.#journalDamage) await keepDamagedJournal(this.#options, this.#journalDamage)
+    this.#keptJournal = await findKeptJournal(this.#options.disk, this.root)
     await this.#files.open()
     await this.#folders.learnCase(JOURNAL_FOLDER)
     this.#folders.forgetNames()
@@ -706,6 +723,8 @@ export class LogDirectory {
     // The journal requests a checkpoint when half of its files are full. If that checkpoint has failed, it is
     // repeated here.
     if (this.#files.isUnderPressure) await this.#checkpoints.request()
+    if (this.#keptJournal && !(await this.#options.disk.exists(this.#keptJournal)))
+      this.#keptJournal = await findKeptJournal(this.#options.disk, this.root)
     await this.#files.requirePresent().catch(error => this.#environment.isClosing || this.journal.fail(error))
   }
 }

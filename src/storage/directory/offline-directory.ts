@@ -12,7 +12,7 @@ import { ProducerLimit } from '../log/producers/producer-limit.ts'
 import type { ProducerStateOptions } from '../log/producers/producer-state.ts'
 import { TailCache } from '../log/tail-cache.ts'
 import type { FolderIdentity } from './folder-identity.ts'
-import { LogDirectory } from './log-directory.ts'
+import { LogDirectory, type LogDirectoryOptions } from './log-directory.ts'
 
 export interface OfflineDirectory {
   disk: Disk
@@ -30,16 +30,12 @@ export function offlineProducers(): ProducerStateOptions {
   return { expirationMs: Number.MAX_SAFE_INTEGER, limit: new ProducerLimit(PRODUCERS_MAX) }
 }
 
-/**
- * Opens the directory, calls `use`, and closes the directory cleanly. Rejects if a write to the directory has
- * failed.
- */
-export async function withDirectory<Result>(
+/** Opens the directory. The caller closes it. */
+export function openOffline(
   { disk, clock, root, identity, isNew = false }: OfflineDirectory,
-  use: (directory: LogDirectory) => Promise<Result>,
-): Promise<Result> {
-  let failure: Error | undefined
-  const directory = await LogDirectory.open({
+  options: Partial<Pick<LogDirectoryOptions, 'toleratesDamage' | 'onOffline'>>,
+): Promise<LogDirectory> {
+  return LogDirectory.open({
     disk,
     clock,
     root,
@@ -51,10 +47,24 @@ export async function withDirectory<Result>(
     cache: new TailCache(0),
     producers: offlineProducers(),
     journalBytes: JOURNAL_BYTES,
-    onOffline: error => {
-      failure = error
-    },
+    onOffline: () => {},
+    ...options,
   })
+}
+
+/**
+ * Opens the directory, calls `use`, and closes the directory cleanly. Rejects if a write to the directory has
+ * failed.
+ */
+export async function withDirectory<Result>(
+  offline: OfflineDirectory,
+  use: (directory: LogDirectory) => Promise<Result>,
+): Promise<Result> {
+  let failure: Error | undefined
+  const onOffline = (error: Error) => {
+    failure = error
+  }
+  const directory = await openOffline(offline, { onOffline })
   const result = await use(directory).finally(() => directory.close())
   if (failure) throw failure
   return result

@@ -9,7 +9,8 @@
  * 4. Cut the files. The log will continue in a new segment.
  * 5. Write the checkpoint.
  *
- * If the repair is interrupted before the checkpoint is durable, it can be repeated.
+ * If the repair is interrupted before the checkpoint is durable, it can be repeated. It is rehearsed first,
+ * so a repair that is refused changes nothing.
  */
 import type { Clock } from '../../base/clock.ts'
 import { CorruptionError, type Disk, readIfExists, readWhole, replaceFile } from '../../base/disk.ts'
@@ -29,6 +30,7 @@ import { isLiveCopy } from './copied-directory.ts'
 import { DataFolderError, requireIdentity } from './data-folder.ts'
 import { emptyJournal, offlineProducers } from './offline-directory.ts'
 import { checkPartition } from './partition-check.ts'
+import { rehearse } from './rehearsal.ts'
 
 export interface RepairOptions {
   disk: Disk
@@ -64,6 +66,7 @@ export interface Repaired {
 
 export async function repairPartition(options: RepairOptions): Promise<Repaired> {
   const { disk, root } = options
+  await requireIdentity(disk, root) // locking creates files
   const lock = await disk.lock(root, 'loggerhead repair')
   try {
     const identity = await requireIdentity(disk, root)
@@ -71,8 +74,12 @@ export async function repairPartition(options: RepairOptions): Promise<Repaired>
       const text = `${root} was copied while its broker ran. First restore the copy: loggerhead repair ${root}`
       throw new DataFolderError(text)
     }
-    await emptyJournal({ ...options, identity })
-    return await new Repair(options).run()
+    const repair = async (disk: Disk) => {
+      await emptyJournal({ ...options, disk, identity })
+      return new Repair({ ...options, disk, cutAt: options.cutAt && { ...options.cutAt } }).run()
+    }
+    await rehearse(disk, repair)
+    return await repair(disk)
   } finally {
     await lock.release()
   }

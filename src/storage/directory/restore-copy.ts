@@ -86,6 +86,7 @@ export async function repairCopy({
 }: Omit<OfflineDirectory, 'identity'> & { isSurelyCopy: boolean }): Promise<
   { partitions: RestoredPartition[]; remains: string | undefined } | undefined
 > {
+  await requireIdentity(disk, root) // locking creates files
   const lock = await disk.lock(root, 'loggerhead repair')
   try {
     const identity = await requireIdentity(disk, root)

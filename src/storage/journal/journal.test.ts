@@ -1,6 +1,10 @@
 import { expect, test, vi } from 'vitest'
+import { damageFile, damages } from '../../../test/support/file-damages.ts'
 import { append, type OneLog, openOneLog, ROOT, readAll } from '../../../test/support/one-log.ts'
+import type { MemoryDisk } from '../../base/memory/memory-disk.ts'
+import { SeededRandom } from '../../base/random.ts'
 import { buildBatch } from '../../protocol/record.ts'
+import { readDirectoryState } from '../directory/directory-state.ts'
 import { FRAME_HEADER_BYTES } from '../frame.ts'
 import { EntryKind, entriesOf, writeEntryHeader } from './journal-entry.ts'
 import { readJournal } from './journal-recovery.ts'
@@ -102,6 +106,39 @@ test('a file that a crash left unfinished is removed', async () => {
   expect(await disk.list(`${ROOT}/journal`)).toEqual(['00000000.journal'])
   expect(await keysOf(reopened)).toEqual(['k0'])
 })
+
+test.each(damages)('the newest file is damaged if it is %s', async damage => {
+  const one = await openOneLog()
+  await fill(one, 3, 60_000) // the last frame is the first one in the second file
+  const [disk, file] = [one.disk.crash(), `${ROOT}/journal/00000001.journal`]
+  await damageFile(disk, file, damage)
+  await expect(openOneLog({}, { disk })).rejects.toMatchObject({ name: 'CorruptionError', file })
+})
+
+test('after half a second, damage to the last frame no longer looks like a torn write', async () => {
+  const one = await openOneLog()
+  await fill(one, 1, 10_000)
+  await one.clock.advance(500)
+  const disk = one.disk.crash()
+  disk.flip(`${ROOT}/journal/00000000.journal`, 5_000)
+  await expect(openOneLog({}, { disk })).rejects.toThrow('shows that it was durable')
+})
+
+test.each([Infinity, 600_000])(
+  'no power cut looks like damage while files are added and grow (%d bytes of disk)',
+  async quotaBytes => {
+    const one = await openOneLog({}, { directBytes: 8 << 20 })
+    const random = new SeededRandom(1)
+    const disks: MemoryDisk[] = []
+    one.disk.quotaBytes = quotaBytes
+    one.disk.beforeChange = ({ path }) => {
+      if (/journal|loggerhead-checkpoint|^.data$/.test(path)) disks.push(one.disk.afterCrash({ random }))
+    }
+    for (let i = 0; i < 9; i++) await fill(one, 1, 132_000 + i * 1_000).catch(() => {})
+    for (const disk of disks)
+      expect(await readDirectoryState(disk, ROOT, Buffer.alloc(16, 1))).toMatchObject({ lacksFrames: false })
+  },
+)
 
 test('on a full disk a note that must not wait is refused, and the journal goes on', async () => {
   const one = await openOneLog()

@@ -5,6 +5,7 @@
 import type { Disk } from '../../../base/disk.ts'
 import { nodeWorld } from '../../../base/node/node-world.ts'
 import type { Random } from '../../../base/random.ts'
+import { requireKnownLevel } from '../../../cluster/folder-inspection.ts'
 import {
   followRecovery,
   formatRecoveryPoint,
@@ -33,6 +34,7 @@ export async function recoverFolder(data: string, terminal: Terminal, options: F
   const { disk, clock, random } = nodeWorld()
   const root = await findMetadataRoot(disk, data)
   const identity = await requireIdentity(disk, root)
+  await requireKnownLevel({ disk, clock }, root)
   const [lock] = await lockFolders(disk, [root], 'loggerhead cluster recover')
   try {
     if (await isLiveCopy(disk, root, identity))
