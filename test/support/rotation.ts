@@ -80,6 +80,7 @@ const SLOW_FILES = [
   'test/browser/topics.test.ts',
   'test/browser/rebalances.test.ts',
   'test/browser/schemas.test.ts',
+  'test/damaged-files.test.ts',
 ]
 
 /**
