@@ -12,13 +12,15 @@ import type { Random } from '../../src/base/random.ts'
 import { listPartitionFolders } from '../../src/storage/directory/data-folder.ts'
 import { framesIn, SECTOR_BYTES } from '../../src/storage/frame.ts'
 import { listJournalFiles } from '../../src/storage/journal/journal-files.ts'
-import type { ClusterNodes } from './cluster-nodes.ts'
+import type { ClusterNode, ClusterNodes } from './cluster-nodes.ts'
 import type { Fault } from './fault-plan.ts'
 
 /** Long enough for the elections, and for clients to write to the new leaders. */
 const PHASE_MS = 1_500
 /** The journal loses at most this many frames. The node that is behind has heard of older ones. */
 const FRAMES_MAX = 100
+const PROBE_MS = 5
+const WAIT_MS_MAX = 5_000
 
 interface Cut {
   path: string
@@ -37,6 +39,7 @@ export async function truncateFile(
   if (isAmbush) {
     nodes.keepDown([behind])
     await pause(nodes.clock, PHASE_MS + random.below(500))
+    await whenCommitted(nodes, node)
   }
   const stopped = isAmbush ? nodes.all : [node]
   nodes.keepDown(stopped)
@@ -54,8 +57,19 @@ export async function truncateFile(
   nodes.start(node)
   if (!isAmbush) return
   nodes.start(behind)
-  await pause(nodes.clock, PHASE_MS + fault.forMs)
+  await pause(nodes.clock, 2 * PHASE_MS + fault.forMs)
   for (const one of stopped) nodes.start(one)
+}
+
+/** Waits for a commit on a node. For a moment, only its journal has the records. */
+async function whenCommitted({ clock }: ClusterNodes, node: ClusterNode): Promise<void> {
+  const count = () =>
+    [...(node.broker?.context.cluster.partitions ?? [])].reduce((sum, { log }) => sum + log.committedEnd, 0)
+  for (let ms = 0; ms < WAIT_MS_MAX; ms += PROBE_MS) {
+    const before = count()
+    await pause(clock, PROBE_MS)
+    if (before > 0 && count() > before) return
+  }
 }
 
 /** Chooses the beginning or the middle of one of the newest frames. */
@@ -67,7 +81,7 @@ async function chooseInJournal(disk: Disk, root: string, random: Random): Promis
       frames.push({ path, position: at, sequence: header.sequence })
   }
   frames.sort((a, b) => b.sequence - a.sequence)
-  const frame = frames[random.below(FRAMES_MAX)] ?? frames[0]
+  const frame = frames[random.below(FRAMES_MAX)] ?? frames.findLast(({ sequence }) => sequence > 0)
   return frame && { path: frame.path, position: frame.position + random.below(2) * 60 }
 }
 
