@@ -62,8 +62,8 @@ export async function inspectFolders(node: InspectedNode, folders: readonly Used
 }
 
 /**
- * Rejects if this build does not support the feature level of a folder. A command calls this before it changes
- * the folder. Only the folder with the metadata log knows the level.
+ * Rejects if this build does not support the feature level of a folder. A command calls this before it
+ * changes the folder. Only the folder with the metadata log knows the level.
  */
 export async function requireKnownLevel(place: Place, root: string, levels = OWN_LEVELS): Promise<void> {
   const owner = await findOwner(place.disk, root)

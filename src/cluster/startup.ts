@@ -1,7 +1,8 @@
 /**
  * Starts one node of a cluster. The order of the steps is the point of this file:
  *
- *     replay the metadata ─► settle the log directories ─► open the partitions ─► start the directories ─► join
+ *     replay the metadata ─► settle the log directories ─► open the partitions ─► start the directories ─►
+ * join
  *
  * A node that has lost its metadata is *late*. It cannot tell which of its replicas to keep, so it joins
  * first, gets the metadata from the others, and opens its partitions last.

@@ -325,8 +325,8 @@ async function finish(
 
 /**
  * Removes replicas from the copied checkpoint if they were deleted, or moved to another directory, after the
- * checkpoint was copied. Unless the broker has run meanwhile, its journal names them all, and any other missing
- * folder is damage.
+ * checkpoint was copied. Unless the broker has run meanwhile, its journal names them all, and any other
+ * missing folder is damage.
  */
 async function forgetDeleted(
   disk: Disk,

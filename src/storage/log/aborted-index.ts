@@ -49,7 +49,9 @@ interface Part {
   transactions: AbortedTransactions | undefined
   /** True if the file has the transactions that are in memory. */
   isWritten: boolean
-  /** True if the segment is missing. Its markers may have aborted records that earlier segments still serve. */
+  /**
+   * True if the segment is missing. Its markers may have aborted records that earlier segments still serve.
+   */
   isOrphan?: boolean
   loading?: Promise<void> | undefined
 }
@@ -308,7 +310,9 @@ export function findSummarized(file: Buffer, { count, crc }: AbortedSummary): Bu
   return isWhole ? bytes : undefined
 }
 
-/** Returns whether the segment that began at an offset is lost, and was not deleted or merged into another. */
+/**
+ * Returns whether the segment that began at an offset is lost, and was not deleted or merged into another.
+ */
 async function isHole({ segments }: DurableLog, offset: number): Promise<boolean> {
   const before = segments.findLast(({ baseOffset }) => baseOffset < offset)
   return before?.endOffset !== undefined && (await before.expectedEnd(offset)) <= offset
