@@ -1,10 +1,10 @@
 /**
- * Creates every kind of state, takes a backup, and restores it with the commands of the guide. The table in
- * the reference has the expected results, so a kind without a row fails.
+ * Creates every kind of state, and restores it from a backup and from the bucket with the commands of the
+ * guides. The tables in the reference have the expected results, so a kind without a row fails.
  *
  * @module-tag system
  */
-import { readFileSync } from 'node:fs'
+import { globSync, readFileSync } from 'node:fs'
 import { cp, rm } from 'node:fs/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { STATE_KINDS } from '../src/embedded/reset/kinds.ts'
@@ -14,9 +14,14 @@ import { temporaryFolder } from './support/live-broker.ts'
 import { createKinds, findKinds } from './support/state-probes.ts'
 import { enter, LOGIN, openBroker, optionsOf } from './support/state-scene.ts'
 
-const page = readFileSync(new URL('../docs/reference/backup.md', import.meta.url), 'utf8')
-const rows = [...page.matchAll(/^\| ([^|]+) \| ((?:kept|lost)[^|]*) \|(.*)\|$/gm)]
-const documented = Object.fromEntries(rows.map(([, name, outcome]) => [name, outcome]))
+/** Reads the table of a page of the reference. */
+function tableOf(name: string) {
+  const page = readFileSync(new URL(`../docs/reference/${name}.md`, import.meta.url), 'utf8')
+  const rows = [...page.matchAll(/^\| ([^|]+) \| ((?:kept|lost)[^|]*) \|(.*)\|$/gm)]
+  return { rows, documented: Object.fromEntries(rows.map(([, name, outcome]) => [name, outcome])) }
+}
+
+const { documented } = tableOf('backup')
 
 /** A transaction is aborted, and a subscription is loaded, a moment after the start. */
 const PATIENTLY = { timeout: 60_000 }
@@ -31,10 +36,14 @@ async function loggerhead(line: string, brokers = ''): Promise<void> {
   expect(code, `${line}: ${notes.join('\n')}`).toBe(0)
 }
 
-test('the reference has a row for each kind of state, with a reason for each loss', () => {
-  expect(Object.keys(documented)).toEqual(STATE_KINDS.map(({ name }) => name))
-  expect(rows.filter(([, , outcome, reason]) => outcome !== 'kept' && !reason!.trim())).toEqual([])
-})
+test.for(['backup', 'tiered-storage'])(
+  '%s.md has a row for each kind of state, with a reason for each loss',
+  page => {
+    const { rows, documented } = tableOf(page)
+    expect(Object.keys(documented)).toEqual(STATE_KINDS.map(({ name }) => name))
+    expect(rows.filter(([, , outcome, reason]) => outcome !== 'kept' && !reason!.trim())).toEqual([])
+  },
+)
 
 test('a restored broker has each kind that the reference promises', async () => {
   const folder = await temporaryFolder()
@@ -48,6 +57,31 @@ test('a restored broker has each kind that the reference promises', async () => 
   const restored = await openBroker({ folder, hasSample: true, notes: original.notes })
   await loggerhead('remote adopt --yes', restored.broker.address)
   await expect.poll(() => findKinds(restored), PATIENTLY).toEqual(documented)
+})
+
+test('a broker that is restored from its bucket alone has each kind that the reference promises', async () => {
+  const folder = await temporaryFolder()
+  const config = { 'loggerhead.remote.copy.secrets': true, 'loggerhead.remote.snapshot.interval.ms': 500 }
+  const original = await openBroker({ folder, hasSample: true, config })
+  await createKinds(original)
+  // The topics are nearly the last part of a snapshot, so only the second one is surely complete.
+  for (const topic of ['first-sign', 'second-sign']) {
+    await original.broker.createTopic(topic)
+    const snapshots = () => globSync(`${folder}/archive/clusters/*/*`).map(file => readFileSync(file, 'utf8'))
+    await expect.poll(() => snapshots().join(), PATIENTLY).toContain(topic)
+  }
+  await original.broker.close()
+
+  await rm(`${folder}/data`, { recursive: true })
+  const restored = await openBroker({ folder, hasSample: true, notes: original.notes })
+  await loggerhead(`remote restore file://${folder}/archive`, restored.broker.address)
+  // The probes of lost kinds would wait for buckets and volumes that do not exist.
+  const promised = Object.fromEntries(
+    Object.entries(tableOf('tiered-storage').documented).filter(([, outcome]) => outcome !== 'lost'),
+  )
+  await expect.poll(() => findKinds(restored, name => name in promised), PATIENTLY).toEqual(promised)
+  // Its user has a new id in this cluster.
+  expect((await restored.broker.subscription('billing'))!.state).not.toBe('paused')
 })
 
 test('three brokers that are restored from one have the same kinds, also when this one is gone', async () => {

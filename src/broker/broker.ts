@@ -97,6 +97,7 @@ import { type Config, ConfigError } from './settings/load.ts'
 import { LogLevels } from './settings/log-levels.ts'
 import { findIdleUsers } from './settings/security/idle-settings.ts'
 import { findStoreInLogs } from './settings/tiering/store-checks.ts'
+import type { SubscriptionStates } from './subscription-states.ts'
 import { openTelemetry } from './telemetry/open-telemetry.ts'
 import { Tiering } from './tiering/tiering.ts'
 import { TokenIssuer } from './token-issuer.ts'
@@ -118,6 +119,7 @@ export interface Extensions {
   /** Called whenever the broker begins to lead or to follow a partition of an internal topic. */
   onReplica(topic: string): void
   readonly recordChecks: RecordChecks
+  readonly subscriptions: SubscriptionStates | undefined
   health(): readonly HealthCheck[]
 }
 
@@ -524,6 +526,7 @@ function contextOf(
     ...clientMemory(1),
     serviceMemory: clientMemory(1 / 2),
     throttle: openThrottle(start, cluster.metadata.clientQuotas, () => housekeeping.space.throttleMs),
+    subscriptions: start.extensions?.subscriptions,
     remote: undefined,
     interceptor: undefined,
     consumerObserver: undefined,

@@ -46,6 +46,7 @@ import { SERVICE_LISTENER } from './settings/listeners.ts'
 import type { Config } from './settings/load.ts'
 import type { LogLevels } from './settings/log-levels.ts'
 import type { Sharing } from './sharing/open-sharing.ts'
+import type { SubscriptionStates } from './subscription-states.ts'
 import type { ClientTelemetry } from './telemetry/client-telemetry.ts'
 import type { TokenIssuer } from './token-issuer.ts'
 import type { TopicCreation } from './topic-creation.ts'
@@ -107,6 +108,8 @@ export interface BrokerContext {
   readonly resources: RequestResources
   /** Takes the place of the two above for the clients of services; see `memoryOf`. */
   readonly serviceMemory: ClientMemory
+  /** Undefined in a broker without services. */
+  readonly subscriptions: SubscriptionStates | undefined
   /** Undefined until tiered storage is loaded. */
   remote: RemoteStorage | undefined
   /** An object that can answer requests in place of their handlers. Tests use it to inject errors. */

@@ -111,6 +111,7 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
     },
     health: () => services.flatMap(service => service.health()),
     recordChecks: rules => services.find(({ definition }) => definition.checksRecords)?.checkOf(rules),
+    subscriptions: lazySubscriptions(services, started.promise),
   }
   const closeServices = () => Promise.all([...services, challengePort].map(one => one?.close()))
   try {
@@ -171,6 +172,24 @@ function lazyBlobs(broker: Promise<Broker>): Siblings['blobs'] {
   return () => {
     blobs ??= load()
     return blobs
+  }
+}
+
+/** A snapshot does not load the event bus in a cluster that has never used it. */
+function lazySubscriptions(
+  services: readonly HostedService[],
+  broker: Promise<Broker>,
+): Extensions['subscriptions'] {
+  const bus = services.find(({ port }) => port?.name === 'events')
+  if (!bus) return undefined
+  const load = async () => (await bus.require()).subscriptionStates!
+  return {
+    async save(withSecrets) {
+      const { metadata } = (await broker).context.cluster
+      const isUsed = bus.topics.some(({ name }) => metadata.findTopic(name))
+      return isUsed ? (await load()).save(withSecrets) : { subscriptions: [], leftOut: [] }
+    },
+    restore: async json => (await load()).restore(json),
   }
 }
 

@@ -28,6 +28,7 @@ import type { HealthCheck } from '../broker/metrics/health.ts'
 import type { EffectiveName, ValueOf } from '../broker/settings/broker-settings.ts'
 import type { SchemaRules } from '../broker/settings/schema-settings.ts'
 import type { Setting } from '../broker/settings/setting.ts'
+import type { SubscriptionStates } from '../broker/subscription-states.ts'
 import type { KafkaClient } from '../client/kafka-client.ts'
 import type { PeerTraffic } from '../cluster/links/peer-links.ts'
 import type { MemberChange, MemberOutcome } from '../cluster/membership/member-changes.ts'
@@ -131,6 +132,7 @@ export interface Service<Machine extends BlobMachine = BlobMachine> extends Part
   objectsFor?(caller: ObjectCaller): ObjectAccess
   /** Answers `ServiceHost.exports`. */
   exportsFor?(principal: Principal, request: Pick<HttpRequest, 'header'>): ExportAccess
+  readonly subscriptionStates?: SubscriptionStates
   readonly bucketControl?: BucketControl
   /** Writes to `ServiceHost.pastTopics`, on one broker, before a full `reset()` deletes the topics. */
   prepareReset?(): Promise<void>

@@ -108,7 +108,7 @@ export const PROBES: Record<(typeof STATE_KINDS)[number]['name'], Probe> = {
   'topics, with their partitions, settings and reassignments': {
     sources: ['record TOPIC', 'record PARTITION', 'record PURGE', 'settings TOPIC'],
     ...joined({
-      topics: {
+      ids: {
         async create({ broker, notes }) {
           notes.topicId = (await broker.createTopic('extra')).id
         },
@@ -168,12 +168,15 @@ export const PROBES: Record<(typeof STATE_KINDS)[number]['name'], Probe> = {
     },
   },
   'groups without members, and their offsets': {
-    create: ({ admin }) => commitOffsets(admin, 'idle', [{ ...ORDERS, offset: 1 }]),
+    create: ({ admin }) => commitOffsets(admin, 'idle', [{ topic: 'payments', partition: 0, offset: 1 }]),
     find: async ({ broker }) => (await broker.group('idle'))?.offsets[0]?.offset === 1,
   },
   'locks and retries of share groups': {
     sources: ['topic __share_group_state'],
     async create({ broker, admin }) {
+      await alterConfigs(admin, { type: 'topic', name: 'payments' }, [
+        { operation: 'set', name: 'remote.storage.enable', value: 'true' },
+      ])
       const member = await new QueueMember(admin, 'cashiers', 'ann', 'payments').settle(1)
       await member.fetch(1)
       await broker.produce('payments', [{ value: 'due' }, { value: 'done' }, { value: 'failed' }])
@@ -435,9 +438,12 @@ export async function createKinds(scene: Scene): Promise<void> {
 }
 
 /** Returns for each kind `kept`, `lost`, or `kept, except` and the parts that are lost. */
-export async function findKinds(scene: Scene): Promise<Record<string, string>> {
+export async function findKinds(
+  scene: Scene,
+  isWanted = (_kind: string) => true,
+): Promise<Record<string, string>> {
   const outcomes: Record<string, string> = {}
-  for (const [name, { find }] of probesFor(scene)) {
+  for (const [name, { find }] of probesFor(scene).filter(([name]) => isWanted(name))) {
     const found = await find(scene)
     const parts = typeof found === 'boolean' ? [[name, found]] : Object.entries(found)
     const lost = parts.flatMap(([part, isThere]) => (isThere ? [] : part))

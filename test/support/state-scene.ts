@@ -31,6 +31,8 @@ interface SceneOptions extends Partial<Pick<World, 'disk' | 'clock'>> {
   /** The notes of the scene that has created the state. Without them, the probes' topics are created. */
   readonly notes?: Scene['notes']
   readonly hasSample?: boolean
+  /** Further settings of a single broker. */
+  readonly config?: Readonly<Record<string, number | boolean>>
 }
 
 export const LOGIN = { mechanism: 'SCRAM-SHA-256', user: 'admin', password: 'secret' } as const
@@ -68,13 +70,13 @@ export function optionsOf({ folder, notes }: SceneOptions) {
 }
 
 export async function openBroker(options: SceneOptions): Promise<Scene> {
-  const { folder, notes, hasSample, ...replaced } = options
+  const { folder, notes, hasSample, config, ...replaced } = options
   const world = { ...nodeWorld(), ...replaced, logger: silentLogger }
   const serviceAddress = hasSample ? `http://127.0.0.1:${(await freePorts(world.network, 1))[0]}` : undefined
   const { extraConfig, ...rest } = optionsOf(options)
   const sample = serviceAddress && { 'loggerhead.guestbook.listeners': serviceAddress }
   const broker = await startEmbeddedBroker(
-    { ...rest, host: '127.0.0.1', extraConfig: { ...extraConfig, ...sample } },
+    { ...rest, host: '127.0.0.1', extraConfig: { ...extraConfig, ...sample, ...config } },
     { ...world, services: hasSample ? [...SERVICES, guestbook] : SERVICES },
   )
   onTestFinished(() => broker.close())

@@ -1,15 +1,24 @@
 /**
  * AlterShareGroupOffsets: sets the start offsets of a share group without members, and forgets its delivery
  * counts. Creates the group if necessary. An offset may be beyond the end of the log.
+ *
+ * A restore adds the state above each start offset. That needs ALTER on the cluster, because no window bounds
+ * it.
  */
 
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
+import { type Deliveries, isFinished } from '../../coordinator/delivery/state-batches.ts'
 import { alterShareOffsets } from '../../coordinator/groups/share/share-requests.ts'
+import type { ShareKey } from '../../coordinator/share-state/share-state.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { AlterShareGroupOffsets } from '../../protocol/messages/alter-share-group-offsets.ts'
+import { offsetsBetween } from '../../protocol/offset-gaps.ts'
 import { ZERO_UUID } from '../../protocol/schema.ts'
+import { Operation } from '../../security/acl.ts'
 import { ownerOf } from '../../security/authorizer.ts'
+import type { BrokerContext } from '../context.ts'
 import { offersProtocol } from '../groups/group-access.ts'
+import { requireClusterRight } from '../requests/access.ts'
 import { handler } from '../requests/handler.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 import { NO_ERROR } from '../sharing/acknowledge.ts'
@@ -20,24 +29,36 @@ const noSuchPartition = (topic: string, index: number) =>
 export const alterShareGroupOffsets = handler(AlterShareGroupOffsets, {
   versions: [0, 0],
   isAdvertised: broker => offersProtocol(broker, 'share'),
-  async handle({ groupId, topics }, { broker, session }) {
+  async handle({ groupId, topics }, context) {
+    const { broker, session } = context
     const { metadata } = broker.cluster
     const asked = topics.map(({ topicName, partitions }) => {
       const topic = metadata.findTopic(topicName)
       const topicId = topic?.topicId ?? ZERO_UUID
-      const starts = partitions.map(({ partitionIndex: partition, startOffset }) => {
-        return { topicName, topicId, partition, startOffset, exists: !!topic?.partitions[partition] }
+      const starts = partitions.map(({ partitionIndex: partition, startOffset, stateBatches }) => {
+        return {
+          topicName,
+          topicId,
+          partition,
+          startOffset,
+          stateBatches,
+          exists: !!topic?.partitions[partition],
+        }
       })
       return { topicName, topicId, starts }
     })
     try {
       metadata.requireLevel(FeatureLevel.SHARE_GROUPS)
       const known = asked.flatMap(({ starts }) => starts.filter(({ exists }) => exists))
+      const restored = known.filter(({ stateBatches }) => stateBatches.length > 0)
+      if (restored.length > 0) requireClusterRight(context, Operation.ALTER)
       const errors = await broker.groups.shareOffsets(
         groupId,
         partition => alterShareOffsets(partition, groupId, known),
         ownerOf(session.user),
       )
+      for (const start of restored.filter(one => !errors.has(one)))
+        await writeState({ ...start, groupId }, broker).catch(error => errors.set(start, error))
       const responses = asked.map(({ topicName, topicId, starts }) => {
         const partitions = starts.map(start => {
           const error = start.exists ? errors.get(start) : noSuchPartition(topicName, start.partition)
@@ -51,3 +72,21 @@ export const alterShareGroupOffsets = handler(AlterShareGroupOffsets, {
     }
   },
 })
+
+function writeState(
+  {
+    groupId,
+    topicId,
+    partition,
+    startOffset,
+    stateBatches,
+  }: ShareKey & Omit<Deliveries, 'deliveryCompleteCount'>,
+  { sharing }: BrokerContext,
+) {
+  const finished = stateBatches
+    .filter(isFinished)
+    .reduce((sum, one) => sum + offsetsBetween(one.firstOffset, one.lastOffset + 1), 0)
+  const state = { startOffset, stateBatches, deliveryCompleteCount: Math.min(finished, 2 ** 31 - 1) }
+  const unchecked = { stateEpoch: -1, leaderEpoch: -1, createTimestamp: -1 }
+  return sharing.states.call('write', { groupId, topicId, partition }, { ...state, ...unchecked })
+}

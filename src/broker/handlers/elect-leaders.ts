@@ -9,6 +9,8 @@
  * Types 101 to 104 are our own too. The leader of a tiered partition takes over from the leader in another
  * cluster that has last written to the bucket (`cluster/tier/adoption`).
  *
+ * With the tagged field `subscription`, the cluster takes over a push subscription of a lost one instead.
+ *
  * If a client requests an election for all partitions (null), the response omits those that need none, as in
  * Kafka.
  */
@@ -41,8 +43,9 @@ export const electLeaders = handler(ElectLeaders, {
   notes:
     'An unclean election lets the best remaining copy go on alone after a majority was lost. There is none if a majority can be reached.',
   isForController: ({ electionType }) => electionType === UNCLEAN || electionType === UNCLEAN_OR_EMPTY,
-  async handle({ electionType, topicPartitions }, context) {
+  async handle({ electionType, topicPartitions, subscription }, context) {
     const { broker } = context
+    if (subscription) return { replicaElectionResults: [], ...(await takeOver(subscription, broker)) }
     const adoption = ADOPTIONS[electionType]
     if (adoption) return adoptAll(topicPartitions ?? [], adoption, broker)
     if (![PREFERRED, UNCLEAN, UNCLEAN_OR_EMPTY].includes(electionType)) {
@@ -115,6 +118,16 @@ async function adoptAll(topics: Topics, options: AdoptionOptions, broker: Broker
   })
   let next = 0
   return answer(topics, () => results[next++]!)
+}
+
+async function takeOver(subscription: string, broker: BrokerContext) {
+  try {
+    if (!broker.subscriptions) throw new KafkaError('INVALID_REQUEST', 'this broker has no event bus')
+    return { outcome: await broker.subscriptions.restore(subscription) }
+  } catch (error) {
+    const { errorCode, errorMessage } = wireErrorOf(error, broker)
+    return { errorCode, outcome: errorMessage ?? '' }
+  }
 }
 
 function answer(topics: Topics, nextResult: () => WireError) {

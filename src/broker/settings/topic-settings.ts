@@ -7,7 +7,7 @@
  * `.minutes`, `.hours`). If several of them are set, the one with the highest precedence is used.
  */
 
-import { MOUNT_SOURCE, RESTORE_SOURCE } from '../../cluster/metadata/tier-table.ts'
+import { MOUNT_SOURCE, RESTORE_NEXT_OFFSET, RESTORE_SOURCE } from '../../cluster/metadata/tier-table.ts'
 import type { PartitionRules } from '../../cluster/partitions/partition.ts'
 import { Compression } from '../../protocol/compression.ts'
 import { KafkaError } from '../../protocol/errors.ts'
@@ -100,7 +100,7 @@ function topic<T>(broker: keyof BrokerSettings | null, setting: Setting<T>): Top
 
 export function findTopicSetting(name: string): TopicSetting | undefined {
   if (isSchemaSetting(name)) return topic<unknown>(null, schemaSettings[name])
-  if (isSourceSetting(name)) return topic(null, sourceSettings[name])
+  if (isSourceSetting(name)) return topic<unknown>(null, sourceSettings[name])
   return Object.hasOwn(topicSettings, name) ? topicSettings[name as TopicSettingName] : undefined
 }
 
@@ -292,6 +292,8 @@ export function partitionRulesOf(settings: SettingsReader, overrides: TopicOverr
     ...compressionOf(read),
     // As in Kafka, acks=all does not wait for more replicas than there are.
     minInsyncReplicas: read('min.insync.replicas'),
+    ...(overrides.has(RESTORE_SOURCE) && { isRestoring: true }),
+    ...(overrides.has(RESTORE_NEXT_OFFSET) && { nextOffset: Number(overrides.get(RESTORE_NEXT_OFFSET)) }),
   }
 }
 

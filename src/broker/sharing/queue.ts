@@ -404,7 +404,8 @@ export class Queue implements Sleeper, LetterSource {
 }
 
 /** A restored log can be shorter than the state says. So can any log, after a client has written a state. */
-function withinLog(state: Deliveries, { log: { endOffset } }: Partition): Deliveries {
+function withinLog(state: Deliveries, { log: { endOffset }, rules }: Partition): Deliveries {
+  if (rules.isRestoring) return state // its records are still to come
   const stateBatches = state.stateBatches
     .filter(({ firstOffset }) => firstOffset < endOffset)
     .map(batch => ({ ...batch, lastOffset: Math.min(batch.lastOffset, endOffset - 1) }))

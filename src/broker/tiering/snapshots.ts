@@ -20,7 +20,7 @@ import {
 import type { DeleteDelay } from '../../storage/remote/delete-delay.ts'
 import type { BrokerContext } from '../context.ts'
 import type { Leaders } from '../requests/broker-request.ts'
-import { takeSnapshot } from './take-snapshot.ts'
+import { TOO_LARGE, takeSnapshot } from './take-snapshot.ts'
 
 const SNAPSHOTS_KEPT = 6
 const KV_SNAPSHOTS_KEPT = 2
@@ -47,17 +47,22 @@ export class Snapshots {
   #kvRevision = -1
   /** The attempts that have failed in a row, and the error of the last one. */
   #failed: { count: number; problem: string } | undefined
+  /** What did not fit into the last snapshot. */
+  #excess: string[] = []
 
   constructor(options: SnapshotsOptions) {
     this.#options = options
     this.#schedule()
   }
 
-  /** Why the snapshots keep failing. A restore would lack all that has changed since the last one. */
+  /** Why a restore would lack something: the snapshots keep failing, or have no room for it. */
   get problems(): { subject: string; problem: string }[] {
     const failed = this.#failed
-    if (!failed || failed.count <= FAILURES_TOLERATED) return []
-    return [{ subject: 'snapshots of the cluster', problem: failed.problem }]
+    const texts =
+      failed && failed.count > FAILURES_TOLERATED
+        ? [failed.problem]
+        : this.#excess.map(text => `they lack ${text}`)
+    return texts.map(problem => ({ subject: 'snapshots of the cluster', problem }))
   }
 
   close(): void {
@@ -76,7 +81,7 @@ export class Snapshots {
   async #check(intervalMs: number): Promise<void> {
     const { cluster, clock, logger } = this.#options.broker
     const beganAt = clock.mono()
-    if (!cluster.isController) this.#failed = undefined
+    if (!cluster.isController) [this.#failed, this.#excess] = [undefined, []]
     if (!cluster.isController || beganAt < this.#dueAt) return
     try {
       const store = this.#options.writableStore()
@@ -99,6 +104,7 @@ export class Snapshots {
   async #writeCluster(store: ObjectStore): Promise<void> {
     const { broker, leaders } = this.#options
     const snapshot = await takeSnapshot(broker, leaders)
+    this.#excess = Object.values(TOO_LARGE).filter(text => snapshot.leftOut.includes(text))
     // A deposed controller would put old facts under the newest name.
     if (broker.cluster.hasOthers) await broker.cluster.confirmController()
     const own = await this.#listOwn(store, 'cluster')

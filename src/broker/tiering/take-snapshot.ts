@@ -1,31 +1,53 @@
 /**
  * Collects the snapshot of a cluster (`storage/remote/cluster-snapshot`) on one of its brokers.
  *
- * Invariant: it fails if a coordinator or the leader of the schemas cannot be asked. A snapshot that lacked
- * their part would replace one that has it.
+ * Invariant: it fails if a coordinator, the owner of a subscription or the leader of the schemas cannot be
+ * asked. A snapshot that lacked their part would replace one that has it.
+ *
+ * `test/backup-kinds.test.ts` restores every kind of state from a snapshot, so a new kind cannot be
+ * forgotten.
  */
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { ConfigResource, goalOf } from '../../cluster/metadata/metadata.ts'
+import { NO_START } from '../../coordinator/delivery/state-batches.ts'
 import { GROUP_TOPIC, SCHEMAS_TOPIC } from '../../protocol/internal/topic-names.ts'
+import { DescribeShareGroupOffsets } from '../../protocol/messages/describe-share-group-offsets.ts'
 import { ListGroups } from '../../protocol/messages/list-groups.ts'
 import { OffsetFetch } from '../../protocol/messages/offset-fetch.ts'
+import type { DecodedResponseOf } from '../../protocol/schema.ts'
 import { type ClusterSnapshot, emptySnapshot } from '../../storage/remote/cluster-snapshot.ts'
 import type { BrokerContext } from '../context.ts'
 import { PartitionSharedLog } from '../internal-topics/partition-shared-log.ts'
 import { type Leaders, requireSuccess } from '../requests/broker-request.ts'
+import { topicSettings } from '../settings/topic-settings.ts'
+import { isRefusal } from '../sharing/state-client.ts'
 
 const GROUPS_AT_ONCE = 20
-/** Characters of all schemas, and number of group offsets, above which a snapshot leaves the rest out. */
+/**
+ * Characters of all schemas, and number of offsets and ranges of groups, above which a snapshot leaves the
+ * rest out.
+ */
 const SCHEMAS_LENGTH_MAX = 32 << 20
 const OFFSETS_MAX = 500_000
+export const TOO_LARGE = {
+  offsets: `group offsets beyond the first ${OFFSETS_MAX}`,
+  schemas: 'the schemas, which were too large: records that name one cannot be decoded',
+}
+const OFFSET_STEP = 100_000_000
+const RESOURCES = [
+  ['group', ConfigResource.GROUP],
+  ['client-metrics', ConfigResource.CLIENT_METRICS],
+] as const
 const COMPACTED = `${SCHEMAS_TOPIC} was compacted while it was read: if that happens often, raise its segment.ms and segment.bytes`
 
 export async function takeSnapshot(broker: BrokerContext, leaders: Leaders): Promise<ClusterSnapshot> {
   const snapshot = emptySnapshot()
   // Offsets come first, so that the snapshot has the topic of each of them.
-  await addOffsets(snapshot, broker, leaders)
+  await addGroups(snapshot, broker, leaders)
+  await addSubscriptions(snapshot, broker)
   await addSchemas(snapshot, broker)
   await addTopics(snapshot, broker)
+  await addSettings(snapshot, broker)
   addAccess(snapshot, broker)
   return snapshot
 }
@@ -36,44 +58,132 @@ async function addTopics(snapshot: ClusterSnapshot, broker: BrokerContext): Prom
     const { topicId, partitions } = metadata.findTopic(name)!
     const replicationFactor = goalOf(partitions[0]!).length
     const configs = Object.fromEntries(metadata.configsOf(ConfigResource.TOPIC, name))
+    const highestOffset = highestOffsetOf(topicId, partitions.length, broker)
     if (broker.internalTopics.isInternal(name)) snapshot.internalTopics.push({ name, topicId })
-    else snapshot.topics.push({ name, topicId, partitions: partitions.length, replicationFactor, configs })
+    else
+      snapshot.topics.push({
+        name,
+        topicId,
+        partitions: partitions.length,
+        replicationFactor,
+        highestOffset,
+        configs,
+      })
     await broker.turnBudget.pause()
   }
 }
 
-async function addOffsets(snapshot: ClusterSnapshot, broker: BrokerContext, leaders: Leaders): Promise<void> {
-  const { metadata } = broker.cluster
-  const log = metadata.findTopic(GROUP_TOPIC)
+/** It is rounded down, so that new records alone rarely cause a new snapshot. */
+function highestOffsetOf(topicId: string, partitions: number, { cluster }: BrokerContext): number {
+  let highest = 0
+  for (let index = 0; index < partitions; index++) {
+    const end = cluster.partitions.findById(topicId, index)?.log.endOffset ?? 0
+    highest = Math.max(highest, end - (end % OFFSET_STEP), cluster.metadata.gaps.endOf(topicId, index))
+  }
+  return highest
+}
+
+async function addGroups(snapshot: ClusterSnapshot, broker: BrokerContext, leaders: Leaders): Promise<void> {
+  const log = broker.cluster.metadata.findTopic(GROUP_TOPIC)
   const coordinators = () => log?.partitions.map((_, index) => leaders.of(log, index)) ?? []
   const before = coordinators()
+  let count = 0
   for (const nodeId of new Set(before)) {
     const listed = requireSuccess(await leaders.ask(nodeId, ListGroups, {})).groups
-    const all = listed.filter(one => one.groupType !== 'share').map(one => one.groupId)
-    all.sort()
+    const all = listed.toSorted((a, b) => (a.groupId < b.groupId ? -1 : 1))
     for (let at = 0; at < all.length; at += GROUPS_AT_ONCE) {
-      if (snapshot.offsets.length >= OFFSETS_MAX) {
-        snapshot.leftOut.push(`group offsets beyond the first ${OFFSETS_MAX}`)
+      if (count >= OFFSETS_MAX) {
+        snapshot.leftOut.push(TOO_LARGE.offsets)
         return
       }
-      const groups = all.slice(at, at + GROUPS_AT_ONCE).map(groupId => ({ groupId, topics: null }))
-      for (const found of (await leaders.ask(nodeId, OffsetFetch, { groups })).groups)
-        for (const { topicId, partitions } of requireSuccess(found).topics) {
-          const topic = metadata.findTopicById(topicId)?.name
-          for (const { partitionIndex: partition, committedOffset: offset, metadata } of partitions)
-            if (topic !== undefined && offset >= 0)
-              snapshot.offsets.push({
-                group: found.groupId,
-                topic,
-                partition,
-                offset,
-                metadata: metadata ?? '',
-              })
-        }
+      for (const [isShare, some] of Map.groupBy(
+        all.slice(at, at + GROUPS_AT_ONCE),
+        one => one.groupType === 'share',
+      )) {
+        const groups = some.map(({ groupId }) => ({ groupId, topics: null }))
+        count += isShare
+          ? await addQueues(
+              snapshot,
+              await leaders.ask(nodeId, DescribeShareGroupOffsets, { groups }),
+              broker,
+            )
+          : addOffsets(snapshot, await leaders.ask(nodeId, OffsetFetch, { groups }), broker)
+      }
       await broker.turnBudget.pause()
     }
   }
   if (coordinators().join() !== before.join()) throw new Error('a coordinator of groups has changed')
+}
+
+/** Returns the number of added offsets. */
+function addOffsets(
+  { offsets }: ClusterSnapshot,
+  { groups }: DecodedResponseOf<typeof OffsetFetch>,
+  { cluster }: BrokerContext,
+): number {
+  const before = offsets.length
+  for (const found of groups)
+    for (const { topicId, partitions } of requireSuccess(found).topics) {
+      const topic = cluster.metadata.findTopicById(topicId)?.name
+      for (const { partitionIndex: partition, committedOffset: offset, metadata } of partitions)
+        if (topic !== undefined && offset >= 0)
+          offsets.push({ group: found.groupId, topic, partition, offset, metadata: metadata ?? '' })
+    }
+  return offsets.length - before
+}
+
+/** Returns the number of added offsets and ranges. */
+async function addQueues(
+  { queues }: ClusterSnapshot,
+  { groups }: DecodedResponseOf<typeof DescribeShareGroupOffsets>,
+  { cluster, sharing, turnBudget }: BrokerContext,
+): Promise<number> {
+  let count = 0
+  for (const { groupId, topics } of groups.map(requireSuccess))
+    for (const { topicName: topic, topicId, partitions } of topics)
+      for (const { partitionIndex: partition } of cluster.metadata.findTopicById(topicId) ? partitions : []) {
+        const { startOffset: offset, stateBatches } = await sharing.states
+          .call('read', { groupId, topicId, partition }, { leaderEpoch: -1 })
+          .catch(error =>
+            isRefusal(error) ? { startOffset: NO_START, stateBatches: [] } : Promise.reject(error),
+          )
+        queues.push({ group: groupId, topic, partition, offset, stateBatches })
+        count += 1 + stateBatches.length
+        await turnBudget.pause()
+      }
+  return count
+}
+
+async function addSubscriptions(
+  snapshot: ClusterSnapshot,
+  { subscriptions, config }: BrokerContext,
+): Promise<void> {
+  const saved = await subscriptions?.save(config.value('loggerhead.remote.copy.secrets'))
+  for (const one of saved?.subscriptions ?? []) snapshot.subscriptions.push(one)
+  for (const text of saved?.leftOut ?? []) snapshot.leftOut.push(text)
+}
+
+async function addSettings(
+  { settings, quotas }: ClusterSnapshot,
+  { cluster: { metadata }, turnBudget }: BrokerContext,
+): Promise<void> {
+  // The other settings of brokers belong to their machines, or are secret.
+  const defaults = [...metadata.configsOf(ConfigResource.BROKER, '')].filter(([name]) =>
+    Object.values(topicSettings).some(({ broker }) => broker === name),
+  )
+  if (defaults.length > 0) settings.push({ type: 'broker', name: '', configs: Object.fromEntries(defaults) })
+  for (const [type, resourceType] of RESOURCES)
+    for (const name of metadata.resourcesOf(resourceType)) {
+      settings.push({ type, name, configs: Object.fromEntries(metadata.configsOf(resourceType, name)) })
+      await turnBudget.pause()
+    }
+  for (const { entity, values } of metadata.clientQuotas.all) {
+    quotas.push({
+      entity: Array.from(entity, ([type, name]) => ({ type, name })),
+      values: Object.fromEntries(values),
+    })
+    await turnBudget.pause()
+  }
 }
 
 async function addSchemas(snapshot: ClusterSnapshot, broker: BrokerContext): Promise<void> {
@@ -96,7 +206,7 @@ async function addSchemas(snapshot: ClusterSnapshot, broker: BrokerContext): Pro
       if (value !== undefined) newest.set(key, value)
     }
     if (length > SCHEMAS_LENGTH_MAX) {
-      snapshot.leftOut.push('the schemas, which were too large: records that name one cannot be decoded')
+      snapshot.leftOut.push(TOO_LARGE.schemas)
       return
     }
     offset = part.end

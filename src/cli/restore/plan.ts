@@ -31,6 +31,8 @@ export interface PlanOptions {
   readonly snapshot?: string | undefined
   /** Whether records in missing or damaged objects are given up. Otherwise their topic stays unfinished. */
   readonly skipsDamage?: boolean | undefined
+  /** Whether records return that wait for their deletion from the store. */
+  readonly undeletes?: boolean | undefined
   /** The name that the only topic gets. It is then a copy of the records, and its source may be in use. */
   readonly newName?: string | undefined
   /** Manifests and snapshots from this time on are ignored. */
@@ -44,6 +46,8 @@ export interface PlannedPartition {
   readonly partition: number
   readonly archive: Archive
   readonly manifestId: string
+  /** No restored record is below it. */
+  readonly startOffset: number
   readonly endOffset: number
   readonly bytes: number
   readonly writtenAtMs: number
@@ -222,6 +226,7 @@ async function readTopic(
         partition,
         archive,
         manifestId,
+        startOffset: options.undeletes ? 0 : manifest.startOffset,
         endOffset,
         bytes: joinSpans(spans).bytes,
         writtenAtMs,
@@ -241,6 +246,7 @@ async function readTopic(
     topicId: stored.topicId,
     partitions: Math.max(partitionCount, saved?.partitions ?? 0),
     replicationFactor: saved?.replicationFactor ?? -1,
+    highestOffset: saved?.highestOffset,
     configs: { ...(isSavedNewer ? saved.configs : own), 'remote.storage.enable': 'true' },
     uploaded: uploaded.sort((a, b) => a.partition - b.partition),
     writtenAtMs,

@@ -1,27 +1,46 @@
 /**
- * Restores the parts of a cluster's snapshot that are not topics: schemas, group offsets, users and rules.
+ * Restores the parts of a cluster's snapshot that are not topics: schemas, settings, groups, users, rules,
+ * subscriptions and quotas.
  *
- * Invariant: each function only adds what the cluster lacks. So it can run again, and replaces nothing.
+ * Invariant: each function only adds what the cluster lacks. So it can run again. It replaces only a position
+ * that is behind the saved one, which a client has stored while its topic was still empty.
  */
 import { jumpFrom } from '../../base/counter-jump.ts'
 import { forEachConcurrently } from '../../base/semaphore.ts'
 import { createAcls } from '../../client/admin/acls.ts'
+import { alterConfigs, describeConfigs } from '../../client/admin/configs.ts'
+import { alterQuotas, type EntityPart, findQuotas } from '../../client/admin/quotas.ts'
 import { listUsers, setCredential } from '../../client/admin/users.ts'
+import { errorOf } from '../../client/error-response.ts'
 import { commitOffsets, fetchCommitted } from '../../client/group-offsets.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
 import { readBounds } from '../../client/offsets.ts'
 import { Producer } from '../../client/producer.ts'
 import { Reader } from '../../client/reader.ts'
+import { alterShareOffsets, fetchShareOffsets } from '../../client/share/share-offsets.ts'
 import { keyOf } from '../../client/topic-partition.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { SCHEMAS_TOPIC } from '../../protocol/internal/topic-names.ts'
+import { ElectLeaders } from '../../protocol/messages/elect-leaders.ts'
 import { parseFields, records, values } from '../../services/registry/state/records.ts'
-import type { ClusterSnapshot, SavedOffset } from '../../storage/remote/cluster-snapshot.ts'
+import type {
+  ClusterSnapshot,
+  SavedPosition,
+  SavedSettings,
+  SavedSubscription,
+} from '../../storage/remote/cluster-snapshot.ts'
 import { InputError } from '../failure.ts'
 import { namesText } from '../output/table.ts'
 import type { Report } from './plan.ts'
+import type { Positions } from './positions.ts'
 
 const GROUPS_AT_ONCE = 8
+/** `source` is that of a value which was set for such a resource itself. */
+const SETTINGS = {
+  broker: { title: 'all topics', source: 'all brokers' },
+  group: { title: 'groups', source: 'group' },
+  'client-metrics': { title: 'client metrics', source: 'client metrics' },
+} as const
 const IDS_KEY = records.ids(new Map()).key
 
 /** Fills `_schemas`, which must exist. Leaves it alone if it has anything that the snapshot lacks. */
@@ -60,33 +79,123 @@ export async function restoreSchemas(
   report.restored.push('the schemas')
 }
 
-/** Commits offsets for the partitions in which their groups have none. */
-export async function restoreOffsets(
+export async function restoreSettings(
   client: KafkaClient,
-  offsets: readonly SavedOffset[],
+  all: readonly SavedSettings[],
   report: Report,
 ): Promise<void> {
-  await forEachConcurrently(
-    GROUPS_AT_ONCE,
-    Map.groupBy(offsets, one => one.group),
-    async ([group, saved]) => {
-      const present = new Set((await fetchCommitted(client, group)).map(keyOf))
-      try {
-        await commitOffsets(
-          client,
-          group,
-          saved.filter(one => !present.has(keyOf(one))),
-        )
-      } catch (error) {
-        if (!(error instanceof KafkaError) || error.error !== 'UNKNOWN_MEMBER_ID') throw error
-        throw new InputError(
-          `group ${group} has members, so its offsets cannot be restored; stop them, and run this command again`,
-        )
-      }
-    },
+  await forEachConcurrently(GROUPS_AT_ONCE, all, async ({ configs, ...resource }) => {
+    const { title, source } = SETTINGS[resource.type]
+    const present = await client.retry(() => describeConfigs(client, resource))
+    const changes = Object.entries(configs)
+      .filter(([name]) => !present.some(one => one.name === name && one.source === source))
+      .map(([name, value]) => ({ operation: 'set' as const, name, value }))
+    if (changes.length === 0 || !(await alterConfigs(client, resource, changes))) return
+    // One value that this cluster refuses must not keep out the others.
+    for (const change of changes) {
+      const error = await alterConfigs(client, resource, [change])
+      if (error) report.problems.push(`${change.name} of ${resource.name || title}: ${error.message}`)
+    }
+  })
+  for (const type of new Set(all.map(one => one.type)))
+    report.restored.push(`the settings of ${SETTINGS[type].title}`)
+}
+
+/**
+ * Gives consumer groups and share groups their settings and positions. Their topics must have no new records
+ * yet.
+ */
+export async function restoreGroups(
+  client: KafkaClient,
+  { offsets, queues, settings }: ClusterSnapshot,
+  positions: Positions,
+  isWhole: boolean,
+  report: Report,
+): Promise<void> {
+  const readers = new Set([...offsets, ...queues].flatMap(one => (positions.has(one.topic) ? one.group : [])))
+  const ofGroups = settings.filter(({ type, name }) => type === 'group' && (isWhole || readers.has(name)))
+  await restoreSettings(client, ofGroups, report)
+  const restoreEach = async <
+    Saved extends SavedPosition & { group: string; stateBatches?: readonly unknown[] },
+  >(
+    all: readonly Saved[],
+    fit: (group: string, saved: readonly Saved[]) => Saved[],
+    fetch: (client: KafkaClient, group: string) => Promise<SavedPosition[]>,
+    store: (client: KafkaClient, group: string, lacking: Saved[]) => Promise<unknown>,
+  ) => {
+    const groups = Array.from(
+      Map.groupBy(all, one => one.group),
+      ([group, saved]) => ({ group, wanted: fit(group, saved) }),
+    ).filter(({ wanted }) => wanted.length > 0)
+    await forEachConcurrently(GROUPS_AT_ONCE, groups, async ({ group, wanted }) => {
+      const present = new Map((await fetch(client, group)).map(one => [keyOf(one), one.offset]))
+      // An equal start offset does not tell whether the state above it is there.
+      const lacking = wanted.filter(
+        one => (present.get(keyOf(one)) ?? -1) < one.offset + (one.stateBatches?.length ? 1 : 0),
+      )
+      if (lacking.length > 0) await store(client, group, lacking).catch(error => explain(group, error))
+    })
+    return groups.map(({ group }) => group)
+  }
+  const groups = [
+    ...(await restoreEach(offsets, positions.fitOffsets.bind(positions), fetchCommitted, commitOffsets)),
+    ...(await restoreEach(queues, positions.fitQueues.bind(positions), fetchShareOffsets, alterShareOffsets)),
+  ]
+  if (groups.length > 0) report.restored.push(`the offsets of the groups ${namesText(groups)}`)
+  report.notes.push(...positions.notes)
+}
+
+function explain(group: string, error: unknown): never {
+  if (!(error instanceof KafkaError) || !['UNKNOWN_MEMBER_ID', 'NON_EMPTY_GROUP'].includes(error.error))
+    throw error
+  throw new InputError(
+    `group ${group} has members, so its offsets cannot be restored; stop them, and run this command again`,
   )
-  const groups = new Set(offsets.map(one => one.group))
-  if (groups.size > 0) report.restored.push(`the offsets of the groups ${namesText([...groups])}`)
+}
+
+/** Creates the subscriptions whose topics are all among `positions`. Their users should be there already. */
+export async function restoreSubscriptions(
+  client: KafkaClient,
+  all: readonly SavedSubscription[],
+  positions: Positions,
+  report: Report,
+): Promise<void> {
+  for (const saved of all) {
+    const { name } = saved
+    const lacking = saved.positions.find(({ topic }) => !positions.has(topic))
+    if (lacking) {
+      report.problems.push(`the subscription ${name}: it also needs the topic ${lacking.topic}`)
+      continue
+    }
+    const subscription = JSON.stringify({ ...saved, positions: positions.fit(name, saved.positions) })
+    const { errorCode, outcome } = await client.ask(ElectLeaders, { topicPartitions: [], subscription })
+    const error = errorOf(errorCode, outcome || null)
+    report[error || !outcome ? 'problems' : 'restored'].push(
+      `the subscription ${name}: ${error?.message ?? (outcome || 'the brokers are too old for it')}`,
+    )
+  }
+}
+
+export async function restoreQuotas(
+  client: KafkaClient,
+  { quotas }: ClusterSnapshot,
+  report: Report,
+): Promise<void> {
+  if (quotas.length === 0) return
+  const nameOf = (entity: readonly EntityPart[]) =>
+    entity
+      .map(({ type, name }) => `${type} ${JSON.stringify(name)}`)
+      .sort()
+      .join(', ')
+  const present = new Map(
+    (await findQuotas(client, [])).map(({ entity, values }) => [nameOf(entity), values]),
+  )
+  await forEachConcurrently(GROUPS_AT_ONCE, quotas, async ({ entity, values }) => {
+    const lacking = Object.entries(values).filter(([key]) => !present.get(nameOf(entity))?.has(key))
+    const error = lacking.length > 0 && (await alterQuotas(client, entity, new Map(lacking)))
+    if (error) report.problems.push(`the quotas of ${nameOf(entity)}: ${error.message}`)
+  })
+  report.restored.push('the quotas')
 }
 
 export async function restoreAccess(

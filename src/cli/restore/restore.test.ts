@@ -4,10 +4,12 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
+import { ConsumerMember, QueueMember } from '../../../test/support/heartbeat-member.ts'
 import { PortClient } from '../../../test/support/port-client.ts'
-import { TierScene } from '../../../test/support/tier-scene.ts'
+import { PushScene } from '../../../test/support/push-scene.ts'
+import { TIERED, TIERING, TierScene } from '../../../test/support/tier-scene.ts'
 import { createAcls } from '../../client/admin/acls.ts'
-import { describeConfigs } from '../../client/admin/configs.ts'
+import { alterConfigs, describeConfigs } from '../../client/admin/configs.ts'
 import { setPassword } from '../../client/admin/users.ts'
 import { commitOffsets, fetchCommitted } from '../../client/group-offsets.ts'
 import { Producer } from '../../client/producer.ts'
@@ -29,6 +31,7 @@ const settings = {
   'loggerhead.remote.snapshot.interval.ms': 2_000,
   'offsets.topic.num.partitions': 3,
   'transaction.state.log.num.partitions': 1,
+  'share.coordinator.state.topic.num.partitions': 1,
 }
 const play = (story: (scene: TierScene) => Promise<void>, brokers = 1, more = {}) =>
   TierScene.play(story, { brokers, settings: { ...settings, ...more } })
@@ -85,7 +88,9 @@ test.each([1, 3])('%i brokers get back topics, settings and offsets, and go on f
       /orders-0 from offset 3 on.*\n.*orders-1 .*no upload\n.*of plain, because it was not tiered/,
     )
     expect(await fetchCommitted(client, 'slow')).toMatchObject([{ offset: 1, metadata: 'm' }])
-    expect(await fetchCommitted(client, 'fast')).toMatchObject([{ offset: 3 }])
+    expect(await fetchCommitted(client, 'fast')).toMatchObject([
+      { offset: scene.leader('orders').highWatermark },
+    ])
     expect(
       await describeConfigs(client, { type: 'topic', name: 'orders' }, ['max.message.bytes']),
     ).toMatchObject([{ value: '5000' }])
@@ -94,6 +99,9 @@ test.each([1, 3])('%i brokers get back topics, settings and offsets, and go on f
     await upload(scene, 'orders', 'd')
     await scene.cluster.pause(20_000)
     expect(await scene.consume('orders')).toEqual(['a', 'b', 'c', 'd'])
+    // A consumer that has outlived the cluster may have read records that were never uploaded.
+    await scene.produce('plain', ['e'])
+    expect([await scene.consume('orders', 9), await scene.consume('plain', 9)]).toEqual([['d'], ['e']])
     expect(scene.problemOf()).toBeUndefined()
     // The new cluster has written snapshots and swept since, and has touched nothing of the old one.
     expect([...before.keys()].filter(name => !scene.bucket.objects.has(name))).toEqual([])
@@ -125,12 +133,112 @@ test('a transaction across the end gets its marker, and no new producer gets an 
     await loseAllDisks(scene)
     await brokerOf(scene).cluster.admin.takeProducerId()
     await restore(scene)
-    expect(scene.leader('orders').highWatermark).toBe(4)
+    expect(scene.leader('orders').producers()).toHaveLength(2)
     expect(await brokerOf(scene).cluster.admin.takeProducerId()).toBeGreaterThan(1e12)
     await scene.produce('orders', ['new'])
     expect(await scene.consume('orders', 0, 0, { isolation: 'read-committed' })).toEqual(['committed', 'new'])
     expect(await scene.consume('orders')).toEqual(['aborted', 'committed', 'new'])
   }))
+
+test.each([1, 3])('a worker runs the waiting jobs of %i brokers, and no finished or aborted one', brokers =>
+  play(async scene => {
+    const { client } = scene.cluster
+    const committedOnly = {
+      operation: 'set',
+      name: 'share.isolation.level',
+      value: 'read_committed',
+    } as const
+    await scene.createTopic('jobs')
+    await alterConfigs(client, { type: 'group', name: 'workers' }, [committedOnly])
+    const first = await new QueueMember(client, 'workers', 'ann', 'jobs').settle(1)
+    await first.fetch(1, 500)
+    await scene.produce('jobs', ['done', 'failed once', 'done too'])
+    await first.fetch(3, 500)
+    await first.acknowledge({ 0: 'accept', 1: 'release', 2: 'accept' })
+    const producer = await TransactionalProducer.open(client, { transactionalId: 't', timeoutMs: 60_000 })
+    await producer.send('jobs', { key: null, value: null, headers: [], timestamp: client.clock.wall() })
+    await producer.flush()
+    await producer.abort()
+    await scene.untilRemote('jobs')
+    await upload(scene, 'jobs', 'waiting')
+    await loseAllDisks(scene)
+
+    const worker = new QueueMember(client, 'workers', 'bob', 'jobs')
+    const target = storeOf(scene)
+    let connecting: Promise<unknown> | undefined
+    const put: typeof target.put = async (name, parts) => {
+      connecting ??= worker.settle(1).then(() => worker.fetch(9, 500))
+      await connecting
+      await target.put(name, parts)
+    }
+    expect((await restore(scene, { target: { ...target, put } })).problems).toEqual([])
+    const deliveries = {}
+    for (let round = 0; round < 4; round++) Object.assign(deliveries, await worker.fetch(9, 500))
+    expect(deliveries).toEqual({ 1: 2, 5: 1 })
+  }, brokers),
+)
+
+test('early members stop a restore while the topics are closed, and each group ends up inside its partition', () =>
+  play(async scene => {
+    const { client } = scene.cluster
+    await scene.createTopic('orders')
+    await createPlain(scene, 'plain')
+    await upload(scene, 'orders', 'deleted', 'kept')
+    await commitOffsets(client, 'slow', [{ topic: 'orders', partition: 0, offset: 0 }])
+    await scene.leader('orders').deleteRecordsBefore(1)
+    await loseAllDisks(scene)
+    await new ConsumerMember(client, 'slow', 'ann', ['orders']).heartbeat()
+    await expect(restore(scene)).rejects.toThrow('group slow has members')
+    expect(() => scene.leader('plain').append(Buffer.alloc(0), null)).toThrow('being restored')
+    await scene.cluster.pause(50_000)
+    await commitOffsets(client, 'slow', [{ topic: 'orders', partition: 0, offset: 0 }])
+    expect((await restore(scene)).notes).toEqual([expect.stringMatching(/go on at the start: slow/)])
+    expect(await fetchCommitted(client, 'slow')).toMatchObject([{ offset: 1 }])
+  }))
+
+test('a restored cluster can be lost and restored again, and repeats no offset', () =>
+  play(async scene => {
+    await scene.createTopic('orders')
+    await createPlain(scene, 'plain')
+    for (const [round, value] of ['a', 'b'].entries()) {
+      await upload(scene, 'orders', value)
+      await loseAllDisks(scene)
+      expect((await restore(scene, { snapshot: (await snapshotsOf(scene))[0] })).problems).toEqual([])
+      expect(scene.leader('plain').highWatermark).toBeGreaterThan((round + 1) * 1e9)
+    }
+    expect(await scene.consume('orders')).toEqual(['a', 'b'])
+  }))
+
+test.for([true, false])(
+  'a subscription goes on at its oldest unfinished event; copy.secrets=%s',
+  hasSecrets =>
+    PushScene.play(
+      async push => {
+        const scene = new TierScene(push.cluster)
+        await scene.alter('orders', TIERED)
+        const { secret } = (await push.put({ retry: ['1d'], headers: { authorization: 'hidden' } })).json
+        push.respond = body => (body === 'failed' ? 500 : 200)
+        await push.publish('done failed', { thenMs: 3_000 })
+        await loseAllDisks(scene)
+        push.respond = () => 200
+        const { snapshot, restored } = await restore(scene)
+        for (const text of [secret, 'hidden'])
+          expect(JSON.stringify(snapshot).includes(text)).toBe(hasSecrets)
+        expect(restored.at(-1)).toMatch(
+          hasSecrets ? 'billing: it is running' : /billing: it is paused.*authorization/,
+        )
+        push.caller = push.bus.on(1)
+        if (!hasSecrets) {
+          expect(await push.status()).toMatchObject({ backlog: 1 })
+          await push.post('resume')
+        }
+        await scene.cluster.pause(3_000)
+        expect((await restore(scene)).problems).toEqual([])
+        expect(push.accepted).toEqual(['done', 'failed'])
+      },
+      { settings: { ...TIERING, ...settings, 'loggerhead.remote.copy.secrets': hasSecrets } },
+    ),
+)
 
 test('a restore goes on after a failure at each of its writes, and after crashes of the broker', () =>
   play(async scene => {
@@ -191,6 +299,7 @@ test('without a snapshot the manifests describe the topic, and a topic in the wa
       await loseAllDisks(scene, 0)
       await scene.cluster.pause(60_000)
       await createPlain(scene, 'orders')
+      await scene.produce('orders', ['more', 'than', 'before'])
       expect((await restore(scene)).problems).toEqual([expect.stringContaining('in the way')])
       await deleteTopics(scene.cluster.client, ['orders'])
       const { notes, lost } = await restore(scene)

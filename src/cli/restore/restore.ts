@@ -2,15 +2,16 @@
  * Restores the topics of a lost cluster from its store, into a cluster that runs.
  *
  *     1. create the topics, with `loggerhead.remote.restore.source`       producers wait from here …
- *     2. schemas, and the offsets of groups
+ *     2. schemas, and the settings and positions of groups
  *     3. copy the objects to the prefixes of the new topics (`copy-partition`)
  *     4. wait until the leaders have taken them over (`cluster/tier/take-over`)
- *     5. remove the setting                                               … to here
- *     6. users and access rules
+ *     5. remove the setting, and let the offsets jump                     … to here
+ *     6. users, access rules, subscriptions and quotas
  *
  * Invariants:
  * - The cluster and its store say how far an earlier run has come, so the next one goes on from there.
  * - A topic that exists without this setting is never changed, and neither is the source.
+ * - A topic gets no record before its groups have their positions, so no early client can skip one.
  */
 import { pause } from '../../base/clock.ts'
 import type { ObjectStore } from '../../base/objects/object-store.ts'
@@ -19,14 +20,20 @@ import { alterConfigs, describeConfigs } from '../../client/admin/configs.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
 import { findOffsets, Place } from '../../client/offsets.ts'
 import { createTopics, settle } from '../../client/topics.ts'
-import { isTiered, MOUNT_SOURCE, RESTORE_SOURCE } from '../../cluster/metadata/tier-table.ts'
+import {
+  isTiered,
+  MOUNT_SOURCE,
+  RESTORE_NEXT_OFFSET,
+  RESTORE_SOURCE,
+} from '../../cluster/metadata/tier-table.ts'
+import { JUMP_OFFSETS_MIN } from '../../cluster/partitions/offset-jump.ts'
 import { SCHEMAS_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { findBlobLog } from '../../services/catalogue.ts'
 import { Archive } from '../../storage/remote/archive.ts'
 import { joinSpans, spansOf } from '../../storage/remote/manifest.ts'
 import { topicPrefix } from '../../storage/remote/names.ts'
 import { InputError } from '../failure.ts'
-import { bytesText, namesText, partitionsText, timeText } from '../output/table.ts'
+import { bytesText, partitionsText, timeText } from '../output/table.ts'
 import { copyPartition, PIECES_AT_ONCE } from './copy-partition.ts'
 import {
   endOf,
@@ -36,7 +43,15 @@ import {
   type Report,
   type Snapshot,
 } from './plan.ts'
-import { restoreAccess, restoreOffsets, restoreSchemas } from './restore-state.ts'
+import { nextOffsetOf, Positions } from './positions.ts'
+import {
+  restoreAccess,
+  restoreGroups,
+  restoreQuotas,
+  restoreSchemas,
+  restoreSettings,
+  restoreSubscriptions,
+} from './restore-state.ts'
 
 export interface RestoreOptions extends PlanOptions {
   readonly client: KafkaClient
@@ -44,8 +59,6 @@ export interface RestoreOptions extends PlanOptions {
   readonly target: ObjectStore
   /** Settings that the topics get in place of their own. */
   readonly configs?: ReadonlyMap<string, string>
-  /** Whether records return that wait for their deletion from the store. */
-  readonly undeletes?: boolean | undefined
   readonly replicationFactor?: number | undefined
   readonly onProgress?: (copiedBytes: number, totalBytes: number) => void
 }
@@ -59,12 +72,17 @@ interface Filled extends PlannedTopic {
   bytes: number
 }
 
-/** The internal topics whose records no snapshot has, and what they stand for. */
-const NOT_SAVED: Readonly<Record<string, string>> = {
-  __transaction_state: 'transactional ids. A transaction near the end may be there only in some partitions',
-  __share_group_state: 'the positions of share groups',
-  __push_state: 'the subscriptions of the event bus',
+/**
+ * What a snapshot lacks of each internal topic. Those of earlier versions have no queues or subscriptions.
+ */
+const NOT_SAVED: Readonly<Record<string, (snapshot: Snapshot) => string | false>> = {
+  __transaction_state: () =>
+    'transactional ids. A transaction near the end may be there only in some partitions',
+  __share_group_state: ({ queues }) => queues.length === 0 && 'any positions and settings of share groups',
+  __push_state: ({ subscriptions }) => subscriptions.length === 0 && 'any subscriptions of the event bus',
 }
+const UNKNOWN_GROUPS =
+  'a group without offsets skips the restored records by default, so place it with loggerhead group seek'
 /** They name the brokers of the lost cluster. */
 const THROTTLES = ['leader.replication.throttled.replicas', 'follower.replication.throttled.replicas']
 /** The settings that have deleted the records would delete them again. */
@@ -86,9 +104,19 @@ export async function restoreCluster(
   const { snapshot, topics } = await planRestore(options, new Set(own.values()), report)
   if (!snapshot && topics.length + report.problems.length === 0)
     throw new InputError(`${source.url} has nothing of another cluster; see loggerhead remote list`)
+  const isWhole = words.length === 0
+  // Without these defaults, a topic could expire records that it had kept.
+  if (snapshot && isWhole)
+    await restoreSettings(
+      client,
+      snapshot.settings.filter(({ type }) => type !== 'group'),
+      report,
+    )
   const filled: Filled[] = []
   await forEachConcurrently(REQUESTS_AT_ONCE, topics, async topic => {
-    const newId = await (own.has(topic.name) ? resumeTopic : createTopic)(topic, options, report)
+    const newId = await (own.has(topic.name)
+      ? resumeTopic(topic, options, report)
+      : createTopic(topic, nextOffsetOf(topic, snapshot, client.clock.wall()), options, report))
     if (newId !== undefined) filled.push({ ...topic, newId, ends: new Map(), bytes: 0 })
   })
   filled.sort((a, b) => (a.name < b.name ? -1 : 1))
@@ -96,25 +124,47 @@ export async function restoreCluster(
     if (topics.some(({ name }) => name === SCHEMAS_TOPIC)) await restoreSchemas(client, snapshot, report)
     else report.notes.push(`records may need the schemas; to get these, add --topic ${SCHEMAS_TOPIC}`)
   }
-  await restoreOffsets(client, offsetsOf(snapshot, filled, report), report)
+  if (snapshot) await restoreGroups(client, snapshot, new Positions(snapshot, filled), isWhole, report)
+  const open = (some: readonly Filled[]) =>
+    forEachConcurrently(REQUESTS_AT_ONCE, some, topic => openTopic(topic, options))
+  await open(filled.filter(({ uploaded }) => uploaded.length === 0))
   await copyTopics(filled, options, report)
   const complete = filled.filter(({ ends, uploaded }) => ends.size === uploaded.length)
   await awaitLeaders(complete, options)
-  for (const topic of complete) await finishTopic(topic, client, report)
-  if (snapshot && words.length === 0) await restoreAccess(client, snapshot, report)
-  if (options.newName === undefined) report.lost.push(...lossesOf(snapshot, words.length === 0))
+  await open(complete.filter(({ uploaded }) => uploaded.length > 0))
+  for (const topic of complete) await reportTopic(topic, client, report)
+  if (snapshot) await restoreClients(client, snapshot, topics, isWhole, report)
+  if (options.newName === undefined) report.lost.push(...lossesOf(snapshot, isWhole))
   return { ...report, snapshot }
 }
 
-/** Returns the id of a topic that exists, if an earlier run has left it unfinished. */
-async function resumeTopic(
-  { name, topicId, uploaded }: PlannedTopic,
-  { client }: RestoreOptions,
+/** Step 6. Rules and quotas come late, because they also apply to this client. */
+async function restoreClients(
+  client: KafkaClient,
+  snapshot: Snapshot,
+  topics: readonly PlannedTopic[],
+  isWhole: boolean,
   report: Report,
-) {
+): Promise<void> {
+  const names = new Set(topics.map(({ name }) => name))
+  const subscriptions = snapshot.subscriptions.filter(
+    ({ positions }) => isWhole || (positions.length > 0 && positions.every(({ topic }) => names.has(topic))),
+  )
+  const read = new Set(subscriptions.flatMap(({ positions }) => positions.map(({ topic }) => topic)))
+  const ready: PlannedTopic[] = []
+  for (const topic of topics) if (read.has(topic.name) && (await hasRecords(client, topic))) ready.push(topic)
+  if (isWhole) await restoreQuotas(client, snapshot, report)
+  if (isWhole) await restoreAccess(client, snapshot, report)
+  await restoreSubscriptions(client, subscriptions, new Positions(snapshot, ready), report)
+}
+
+/** Returns the id of a topic that exists, if an earlier run has left it unfinished. */
+async function resumeTopic(topic: PlannedTopic, { client }: RestoreOptions, report: Report) {
+  const { name, topicId } = topic
   const pending = await settingOf(client, name, RESTORE_SOURCE)
-  if (pending?.endsWith(topicId)) return (await client.requireTopic(name)).topicId
-  if (pending || !(await hasReached(client, name, uploaded)))
+  if (pending ? pending.endsWith(topicId) : await settingOf(client, name, RESTORE_NEXT_OFFSET))
+    return (await client.requireTopic(name)).topicId
+  if (pending || !(await hasRecords(client, topic)))
     report.problems.push(
       `another topic ${name} is in the way, perhaps one that a client has created; delete it, or choose another name with --as`,
     )
@@ -123,7 +173,7 @@ async function resumeTopic(
 }
 
 /** Returns the id of the new topic, or undefined if the cluster refuses it. */
-async function createTopic(topic: PlannedTopic, options: RestoreOptions, report: Report) {
+async function createTopic(topic: PlannedTopic, nextOffset: number, options: RestoreOptions, report: Report) {
   const { client, source } = options
   const { name, topicId, partitions, uploaded } = topic
   const keepsAll = options.undeletes && uploaded.length > 0
@@ -136,8 +186,10 @@ async function createTopic(topic: PlannedTopic, options: RestoreOptions, report:
     ...(name === SCHEMAS_TOPIC ? [] : (options.configs ?? [])),
   ])
   for (const throttle of THROTTLES) configs.delete(throttle)
-  if (uploaded.length > 0)
+  if (isClosedAtFirst(topic)) {
+    configs.set(RESTORE_NEXT_OFFSET, String(nextOffset))
     configs.set(RESTORE_SOURCE, `${source.url}/${topicPrefix(topic.oldName ?? name, topicId).slice(0, -1)}`)
+  }
   const replicationFactor =
     options.replicationFactor ?? Math.min(topic.replicationFactor, client.view.brokers.size)
   const [created] = await createTopics(client, [{ name, partitions, replicationFactor, configs }])
@@ -151,6 +203,11 @@ async function createTopic(topic: PlannedTopic, options: RestoreOptions, report:
     )
   await settle(client, [name], ({ errorCode }) => errorCode === 0)
   return (await client.requireTopic(name)).topicId
+}
+
+/** The command itself writes to `_schemas`, and a mount has the offsets of its source. */
+function isClosedAtFirst({ name, configs }: PlannedTopic): boolean {
+  return name !== SCHEMAS_TOPIC && !(MOUNT_SOURCE in configs)
 }
 
 async function settingOf(client: KafkaClient, topic: string, name: string): Promise<string | undefined> {
@@ -170,26 +227,13 @@ async function hasReached(
   return found.every((end, at) => typeof end === 'number' && end >= ends[at]!.endOffset)
 }
 
-/** Returns the offsets of groups in these topics. A group that had read lost records goes on at the end. */
-function offsetsOf(snapshot: Snapshot | undefined, topics: readonly Filled[], report: Report) {
-  const endsOf = ({ uploaded }: Filled) => new Map(uploaded.map(one => [one.partition, one.endOffset]))
-  const ends = new Map(
-    topics.map(topic => [topic.name, MOUNT_SOURCE in topic.configs ? 'mounted' : endsOf(topic)] as const),
+/** Returns whether a run has finished a topic. One that clients have filled instead lacks the jump. */
+function hasRecords(client: KafkaClient, { name, uploaded }: PlannedTopic): Promise<boolean> {
+  return hasReached(
+    client,
+    name,
+    uploaded.map(one => ({ ...one, endOffset: one.endOffset + JUMP_OFFSETS_MIN })),
   )
-  const savedIds = new Set(snapshot?.topics.map(({ topicId }) => topicId))
-  for (const { name, topicId } of topics) if (!savedIds.has(topicId)) ends.delete(name)
-  const ahead = new Set<string>()
-  const offsets = (snapshot?.offsets ?? []).flatMap(saved => {
-    const ofTopic = ends.get(saved.topic)
-    if (!ofTopic) return []
-    const offset =
-      ofTopic === 'mounted' ? saved.offset : Math.min(saved.offset, ofTopic.get(saved.partition) ?? 0)
-    if (offset < saved.offset) ahead.add(saved.group)
-    return { ...saved, offset }
-  })
-  if (ahead.size > 0)
-    report.notes.push(`these groups had read lost records, and go on at the end: ${namesText([...ahead])}`)
-  return offsets
 }
 
 async function copyTopics(topics: readonly Filled[], options: RestoreOptions, report: Report): Promise<void> {
@@ -255,7 +299,10 @@ async function copyTopics(topics: readonly Filled[], options: RestoreOptions, re
   })
 }
 
-async function awaitLeaders(topics: readonly Filled[], { client, target }: RestoreOptions): Promise<void> {
+async function awaitLeaders(
+  topics: readonly Pick<Filled, 'name' | 'ends'>[],
+  { client, target }: RestoreOptions,
+): Promise<void> {
   for (const { name, ends } of topics) {
     const wanted = Array.from(ends, ([partition, endOffset]) => ({ partition, endOffset }))
     for (const deadline = client.clock.mono() + TAKE_OVER_MS; !(await hasReached(client, name, wanted)); ) {
@@ -268,8 +315,28 @@ async function awaitLeaders(topics: readonly Filled[], { client, target }: Resto
   }
 }
 
-/** Opens a topic for producers, and reports what it has and lacks. */
-async function finishTopic(topic: Filled, client: KafkaClient, report: Report): Promise<void> {
+/** Step 5. The second setting goes only when no leader needs it any more. */
+async function openTopic(topic: Filled, options: RestoreOptions): Promise<void> {
+  if (!isClosedAtFirst(topic)) return
+  const { name, partitions } = topic
+  const { client } = options
+  const remove = (setting: string) =>
+    client.retry(async () => {
+      const error = await alterConfigs(client, { type: 'topic', name }, [
+        { operation: 'delete', name: setting, value: null },
+      ])
+      if (error) throw error
+    })
+  const nextOffset = await settingOf(client, name, RESTORE_NEXT_OFFSET)
+  await remove(RESTORE_SOURCE)
+  if (nextOffset === undefined) return // an earlier version has begun this restore
+  const ends = new Map(Array.from({ length: partitions }, (_, index) => [index, Number(nextOffset)]))
+  await awaitLeaders([{ name, ends }], options)
+  await remove(RESTORE_NEXT_OFFSET)
+}
+
+/** Reports what a topic has and lacks. */
+async function reportTopic(topic: Filled, client: KafkaClient, report: Report): Promise<void> {
   const { name, partitions, uploaded, configs } = topic
   if (name === SCHEMAS_TOPIC) return
   if (uploaded.length === 0) {
@@ -284,11 +351,6 @@ async function finishTopic(topic: Filled, client: KafkaClient, report: Report): 
     report.notes.push(
       `${name} has records that are older than retention.ms=${retentionMs}, and expire now; to keep them, delete it, and restore it with --topic-config retention.ms=-1`,
     )
-  const end = [{ operation: 'delete', name: RESTORE_SOURCE, value: null }] as const
-  await client.retry(async () => {
-    const error = await alterConfigs(client, { type: 'topic', name }, end)
-    if (error) throw error
-  })
   report.restored.push(`${name}: ${partitionsText(partitions)}, ${bytesText(topic.bytes)}`)
   if (partitions > LISTED_PARTITIONS_MAX) {
     const oldestMs = uploaded.reduce((oldest, one) => Math.min(oldest, one.writtenAtMs), Infinity)
@@ -310,18 +372,20 @@ async function finishTopic(topic: Filled, client: KafkaClient, report: Report): 
 
 function lossesOf(snapshot: Snapshot | undefined, isWhole: boolean): string[] {
   if (!snapshot)
-    return ['group offsets, schemas, users and topics without tiering, because no snapshot was found']
-  const changes = `changes to group offsets, schemas and topics since ${timeText(snapshot.timeMs)}`
+    return [
+      `groups, subscriptions, schemas, users and topics without tiering, because no snapshot was found; ${UNKNOWN_GROUPS}`,
+    ]
+  const changes = `changes to groups, subscriptions, schemas and topics since ${timeText(snapshot.timeMs)}; ${UNKNOWN_GROUPS}`
   const internal = snapshot.internalTopics.flatMap(({ name }) => {
     const log = findBlobLog(name)
-    return log ? `the ${log.title}, with its contents` : (NOT_SAVED[name] ?? [])
+    return log ? `the ${log.title}, with its contents` : NOT_SAVED[name]?.(snapshot) || []
   })
   return isWhole
     ? [
         changes,
         ...snapshot.leftOut,
         ...internal,
-        'any quotas, delegation tokens, and settings of brokers and groups',
+        'any delegation tokens, access keys, and settings of brokers that are no defaults for topics',
       ]
     : [changes]
 }

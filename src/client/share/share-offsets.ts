@@ -5,6 +5,7 @@
 import { AlterShareGroupOffsets } from '../../protocol/messages/alter-share-group-offsets.ts'
 import { DeleteShareGroupOffsets } from '../../protocol/messages/delete-share-group-offsets.ts'
 import { DescribeShareGroupOffsets } from '../../protocol/messages/describe-share-group-offsets.ts'
+import type { RequestOf } from '../../protocol/schema.ts'
 import { errorOf } from '../error-response.ts'
 import type { PartitionOffset } from '../group-offsets.ts'
 import type { KafkaClient } from '../kafka-client.ts'
@@ -15,6 +16,8 @@ export interface ShareOffset extends PartitionOffset {
   /** The number of records that are not finished, or −1 if the broker does not know it. */
   readonly lag: number
 }
+
+type NewStart = RequestOf<typeof AlterShareGroupOffsets>['topics'][number]['partitions'][number]
 
 interface Answer {
   readonly errorCode: number
@@ -40,11 +43,15 @@ export async function fetchShareOffsets(client: KafkaClient, group: string): Pro
 export async function alterShareOffsets(
   client: KafkaClient,
   group: string,
-  offsets: readonly PartitionOffset[],
+  offsets: readonly (PartitionOffset & Partial<Pick<NewStart, 'stateBatches'>>)[],
 ): Promise<void> {
   const topics = Array.from(byTopic(offsets), ([topicName, some]) => ({
     topicName,
-    partitions: some.map(({ partition, offset }) => ({ partitionIndex: partition, startOffset: offset })),
+    partitions: some.map(({ partition, offset, stateBatches = [] }) => ({
+      partitionIndex: partition,
+      startOffset: offset,
+      stateBatches,
+    })),
   }))
   await client.askCoordinator(group, AlterShareGroupOffsets, { groupId: group, topics }, answer =>
     firstError([answer, ...answer.responses.flatMap(({ partitions }) => partitions)]),

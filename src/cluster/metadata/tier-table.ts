@@ -42,6 +42,8 @@ export const NO_TIER: TierRecord = {
 export const MOUNT_SOURCE = 'loggerhead.remote.source'
 /** The setting of a topic until its restore is complete: the URL of the topic that is being copied. */
 export const RESTORE_SOURCE = 'loggerhead.remote.restore.source'
+/** Goes with `RESTORE_SOURCE`: the offset to which the partitions jump when that is removed. */
+export const RESTORE_NEXT_OFFSET = 'loggerhead.remote.restore.next.offset'
 /** The setting of all brokers that keeps a copy of a cluster from writing to the bucket. */
 export const REMOTE_READ_ONLY = 'loggerhead.remote.read.only'
 

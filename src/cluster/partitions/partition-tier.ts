@@ -33,6 +33,11 @@ import type { TierRecords } from './tier-records.ts'
 /** The time for which a request waits for the epochs in the manifest. */
 const EPOCHS_WAIT_MS = 1_000
 
+/** Returns the error on which producers wait for the end of a restore. */
+export function beingRestored(topic: string): KafkaError {
+  return new KafkaError('LEADER_NOT_AVAILABLE', `${topic} is being restored; see loggerhead remote restore`)
+}
+
 export class PartitionTier {
   readonly partition: TieredReplica
   readonly #records: TierRecords
@@ -84,11 +89,7 @@ export class PartitionTier {
         `${topic} is read-only, because it has loggerhead.remote.source`,
       )
     // A record below the end of the bucket would be skipped with the offsets that the log lacks.
-    if (this.isRestoring || log.endOffset < this.uploadStart)
-      throw new KafkaError(
-        'LEADER_NOT_AVAILABLE',
-        `${topic} is being restored; see loggerhead remote restore`,
-      )
+    if (this.isRestoring || log.endOffset < this.uploadStart) throw beingRestored(topic)
   }
 
   /** The first offset of the partition. Until `catchUp` has resolved, it may be too low. */
@@ -113,7 +114,8 @@ export class PartitionTier {
    * cluster may have uploaded. It stands in for the high watermark, until the jump is recorded as a gap.
    */
   get heldAt(): number | undefined {
-    const { topicId, index, log } = this.partition
+    const { topicId, index, log, rules } = this.partition
+    if (rules.nextOffset !== undefined) return undefined // a topic of `remote restore` has no original
     if (log.endOffset - log.startOffset < JUMP_OFFSETS_MIN || this.isReadOnly) return undefined
     if (!this.isAdopting && !this.#records.awaitsAdoption) return undefined
     const [jump] = findJumps(log, this.#records.gapsOf(topicId, index), this.uploadStart)

@@ -38,7 +38,7 @@ import { joinedVersionOf } from '../replica/replica-id.ts'
 import { BatchValidator, mayGrow, type StorageRules } from './batch-validator.ts'
 import { skipLostOffsets, skipOffsets } from './offset-jump.ts'
 import { LATEST, lookUpOffset } from './offset-lookup.ts'
-import type { PartitionTier } from './partition-tier.ts'
+import { beingRestored, type PartitionTier } from './partition-tier.ts'
 import { PostponedBatches } from './postponed-batches.ts'
 import type { ProduceBudget } from './produce-budget.ts'
 import { type PartitionSlice, type Pending, untilLoaded } from './remote-reader.ts'
@@ -55,6 +55,9 @@ export interface PartitionRules extends StorageRules {
   readonly hasOwnCounters?: boolean
   /** Whether only the topic's owner in the broker may append and delete records. */
   readonly isInternal?: boolean
+  /** Whether producers wait for the end of `remote restore`, and the offset at which they then go on. */
+  readonly isRestoring?: boolean
+  readonly nextOffset?: number
 }
 
 export interface AppendResponse {
@@ -242,6 +245,7 @@ export class Partition {
     const { rules, log } = this
     this.requireOpenToClients()
     log.requireUsable()
+    if (rules.isRestoring) throw beingRestored(this.topic)
     this.tier?.requireWritable()
     if (acks === ALL && this.replica.isReplicated) {
       this.replica.requireServing()
@@ -523,7 +527,8 @@ export class Partition {
       return tier.read(offset, { bytesMax, limit, needsOne, listsAborted })
     }
     // In a restore or a mount, the offset of a consumer may arrive before its records do.
-    if (offset > log.endOffset && tier?.isReadOnly) throw new KafkaError('OFFSET_NOT_AVAILABLE')
+    if (offset > log.endOffset && (tier?.isMounted || this.rules.nextOffset || this.rules.isRestoring))
+      throw new KafkaError('OFFSET_NOT_AVAILABLE')
     // After a change of the leader, the high watermark may be lower than the offset that a consumer has
     // reached. Such a consumer gets an empty answer. An error would make it begin again at the first or the
     // last record.

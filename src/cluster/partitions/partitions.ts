@@ -344,7 +344,8 @@ export class Partitions {
   #skipLostOffsets(partition: Partition): void {
     const { topicId, index, replica, rules } = partition
     if (rules.hasOwnCounters) return
-    partition.offsetFloor = this.#metadata.gaps.endOf(topicId, index)
+    const afterRestore = rules.isRestoring ? 0 : (rules.nextOffset ?? 0)
+    partition.offsetFloor = Math.max(afterRestore, this.#metadata.gaps.endOf(topicId, index))
     trySkippingLostOffsets(replica, partition.offsetFloor, this.#clock)
     this.gapRecorder?.note(partition)
   }

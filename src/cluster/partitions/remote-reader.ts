@@ -19,6 +19,7 @@ export interface TieredReplica {
   readonly index: number
   readonly replica: Replica
   readonly log: PartitionLog
+  readonly rules: { readonly nextOffset?: number }
 }
 
 /** The members of `PartitionTier` that the reader uses. */

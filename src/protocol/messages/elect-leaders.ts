@@ -3,7 +3,7 @@
  * allow a replica that is not in sync to become the leader. If the partitions are null, elects the leaders of
  * all partitions.
  */
-import { api, arrayOf, int8, int16, int32, string } from '../schema.ts'
+import { api, arrayOf, int8, int16, int32, OWN_TAGS, string } from '../schema.ts'
 
 export const ElectLeaders = api(43, 'ElectLeaders', {
   versions: [0, 2],
@@ -12,6 +12,8 @@ export const ElectLeaders = api(43, 'ElectLeaders', {
     electionType: int8.since(1).default(0),
     topicPartitions: arrayOf({ topic: string, partitions: arrayOf(int32) }).nullable(),
     timeoutMs: int32.default(60000),
+    /** The JSON of a lost cluster's push subscription, which this cluster shall take over. */
+    subscription: string.since(2).tagged(OWN_TAGS),
   },
   response: {
     throttleTimeMs: int32.default(0),
@@ -24,5 +26,7 @@ export const ElectLeaders = api(43, 'ElectLeaders', {
         errorMessage: string.nullable(),
       }),
     }),
+    /** A sentence about the subscription. */
+    outcome: string.since(2).tagged(OWN_TAGS),
   },
 })

@@ -21,6 +21,7 @@ import { openProxy, PROXY_ROUTES } from './proxy/proxy.ts'
 import { registerPushMetrics } from './push/metrics.ts'
 import { REMOTES, ROUTES, WORKER_KINDS } from './routes.ts'
 import { Owners } from './state/owner.ts'
+import { subscriptionStatesOf } from './subscription-states.ts'
 
 const OWN_PATHS = /^\/(?:events|openapi\.json)(?:[/?]|$)/
 
@@ -43,6 +44,7 @@ export function open(host: Host): Service {
     openMachine: log => bus.part(Owners).open(log, WORKER_KINDS),
     needsLogin: () => host.needsLogin,
     eventsFor: (principal, signal) => api.accessFor(principal, signal),
+    subscriptionStates: subscriptionStatesOf(bus),
     health: () => bus.health(),
     reset: () => bus.reset(),
     close: () => bus.close(),

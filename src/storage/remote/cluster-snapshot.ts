@@ -1,7 +1,7 @@
 /**
  * The names and the format of a cluster's snapshots. They have what a restore needs besides the records.
  *
- *     clusters/<cluster id>/<time>.<cluster UUID>            topics, group offsets, schemas, perhaps users
+ *     clusters/<cluster id>/<time>.<cluster UUID>            topics, groups, schemas, settings, perhaps users
  *                           <time>.<cluster UUID>.kv.<n>     a part of a snapshot of the key-value store
  *                           <time>.<cluster UUID>.kv         empty: "all parts are there"
  *
@@ -18,15 +18,49 @@ export interface SavedTopic {
   readonly topicId: string
   readonly partitions: number
   readonly replicationFactor: number
+  /** An offset that one of its partitions had reached. Older snapshots have none. */
+  readonly highestOffset?: number | undefined
   readonly configs: Readonly<Record<string, string>>
 }
 
-export interface SavedOffset {
-  readonly group: string
+export interface SavedPosition {
   readonly topic: string
   readonly partition: number
   readonly offset: number
+}
+
+export interface SavedOffset extends SavedPosition {
+  readonly group: string
   readonly metadata: string
+}
+
+/**
+ * The state of a share group in one partition. `offset` is its start offset, or −1 before the first fetch.
+ */
+export interface SavedQueue extends SavedPosition {
+  readonly group: string
+  readonly stateBatches: readonly Readonly<
+    Record<'firstOffset' | 'lastOffset' | 'deliveryState' | 'deliveryCount', number>
+  >[]
+}
+
+export interface SavedSubscription {
+  readonly name: string
+  readonly positions: readonly SavedPosition[]
+  /** All else about it. Only the event bus reads this. */
+  readonly fields: object
+}
+
+/** Of the type `broker`, there are only the defaults for topics that were set for all brokers. */
+export interface SavedSettings {
+  readonly type: 'broker' | 'group' | 'client-metrics'
+  readonly name: string
+  readonly configs: Readonly<Record<string, string>>
+}
+
+export interface SavedQuota {
+  readonly entity: readonly { readonly type: string; readonly name: string | null }[]
+  readonly values: Readonly<Record<string, number>>
 }
 
 /** A password as SCRAM stores it. The salt and the keys are in base64. */
@@ -44,6 +78,10 @@ export interface ClusterSnapshot {
   /** The internal topics that exist. Their records are not in the store. */
   readonly internalTopics: Pick<SavedTopic, 'name' | 'topicId'>[]
   readonly offsets: SavedOffset[]
+  readonly queues: SavedQueue[]
+  readonly subscriptions: SavedSubscription[]
+  readonly settings: SavedSettings[]
+  readonly quotas: SavedQuota[]
   /** The newest record of each key of `_schemas`, in the order of the log. */
   readonly schemas: { readonly key: string; readonly value: string }[]
   readonly credentials: SavedCredential[]
@@ -66,7 +104,19 @@ const ENTRIES_PER_LINE = 500
 const NAME = /\/(\d{4})(\d\d)(\d\dT\d\d)(\d\d)(\d\d)Z\.([\w-]{22})(\.kv(\.\d+)?)?$/
 
 export function emptySnapshot(): ClusterSnapshot {
-  return { topics: [], internalTopics: [], offsets: [], schemas: [], credentials: [], acls: [], leftOut: [] }
+  return {
+    topics: [],
+    internalTopics: [],
+    offsets: [],
+    queues: [],
+    subscriptions: [],
+    settings: [],
+    quotas: [],
+    schemas: [],
+    credentials: [],
+    acls: [],
+    leftOut: [],
+  }
 }
 
 export function snapshotFolder(clusterId: string): string {

@@ -1,6 +1,6 @@
 /**
  * The topic settings with which a topic takes its records from a store: as a mount, or in a restore. Apache
- * Kafka has neither, so DescribeConfigs lists them only where they are set.
+ * Kafka has none of them, so DescribeConfigs lists them only where they are set.
  *
  * Invariants:
  * - A topic gets them only when it is created, so they never hide records of its own.
@@ -8,8 +8,13 @@
  *   to alter the cluster.
  */
 import { parseStoreUrl } from '../../../base/objects/bucket.ts'
-import { isTiered, MOUNT_SOURCE, RESTORE_SOURCE } from '../../../cluster/metadata/tier-table.ts'
-import { string } from '../setting.ts'
+import {
+  isTiered,
+  MOUNT_SOURCE,
+  RESTORE_NEXT_OFFSET,
+  RESTORE_SOURCE,
+} from '../../../cluster/metadata/tier-table.ts'
+import { long, string } from '../setting.ts'
 
 const topicUrl = string(null, {
   pattern: {
@@ -18,7 +23,12 @@ const topicUrl = string(null, {
   },
 })
 
-export const sourceSettings = { [MOUNT_SOURCE]: topicUrl, [RESTORE_SOURCE]: topicUrl }
+export const sourceSettings = {
+  [MOUNT_SOURCE]: topicUrl,
+  [RESTORE_SOURCE]: topicUrl,
+  // A log needs a segment for each 2^31 offsets that it skips.
+  [RESTORE_NEXT_OFFSET]: long(null, { min: 0, max: 2 ** 44 }),
+}
 
 export function isSourceSetting(name: string): name is keyof typeof sourceSettings {
   return Object.hasOwn(sourceSettings, name)
@@ -31,12 +41,14 @@ export function findSourceProblem(
 ): string | undefined {
   if (present?.has(MOUNT_SOURCE) && !wanted.has(MOUNT_SOURCE))
     return `${MOUNT_SOURCE} cannot be removed. Delete the topic, or get a writable copy with: loggerhead remote restore`
-  const [name, second] = [...wanted.keys()].filter(isSourceSetting)
-  if (name === undefined) return undefined
-  if (present && (second || present.get(name) !== wanted.get(name)))
-    return `${second ?? name} can be set only when a topic is created, and cannot change`
-  if (second) return `${name} and ${second} exclude each other`
+  const names = [...wanted.keys()].filter(isSourceSetting)
+  const changed = present && names.find(name => present.get(name) !== wanted.get(name))
+  if (changed) return `${changed} can be set only when a topic is created, and cannot change`
+  if (wanted.has(MOUNT_SOURCE) && names.length > 1) return `${names.join(' and ')} exclude each other`
   // The message leaves out the URL, which may have a password.
-  if (!parseStoreUrl(wanted.get(name)!)) return `${name} must be a URL without credentials or a query`
-  return isTiered(wanted) ? undefined : `${name} needs remote.storage.enable=true`
+  const invalid = names.find(name => name !== RESTORE_NEXT_OFFSET && !parseStoreUrl(wanted.get(name)!))
+  if (invalid) return `${invalid} must be a URL without credentials or a query`
+  return wanted.has(MOUNT_SOURCE) && !isTiered(wanted)
+    ? `${MOUNT_SOURCE} needs remote.storage.enable=true`
+    : undefined
 }

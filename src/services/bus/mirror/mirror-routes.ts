@@ -15,9 +15,9 @@ const put = workerCall(mirrorKind, 'put', { access: 'create' }, (one, wanted: Om
 )
 const describe = workerCall(mirrorKind, 'describe', { access: 'read' }, async one => one.describe())
 const remove = workerCall(mirrorKind, 'delete', { access: 'change' }, one => one.delete())
-const list = workerList(mirrorKind, 'list', one => one.mirror && one.describe())
+export const listMirrors = workerList(mirrorKind, 'list', one => one.mirror && one.describe())
 
-export const mirrorRemotes = [put, describe, remove, list, holdHistory]
+export const mirrorRemotes = [put, describe, remove, listMirrors, holdHistory]
 
 const Named = v.strictObject({ name: MirrorName })
 
@@ -49,7 +49,7 @@ export const mirrorRoutes = {
     },
     right: 'filtered',
     async serve(_, { bus, host, principal }) {
-      const mirrors = (await list.call(bus, {})).filter(({ name }) =>
+      const mirrors = (await listMirrors.call(bus, {})).filter(({ name }) =>
         host.allows(principal, onGroup(groupOf(name))),
       )
       return json(200, { mirrors: mirrors.sort((a, b) => (a.name < b.name ? -1 : 1)) })

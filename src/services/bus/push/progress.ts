@@ -35,6 +35,12 @@ interface Fields extends Ledger {
   readonly cursors: readonly (RecordPlace & { source: Source; position: number; end: number })[]
 }
 
+/** Returns the item `progress` of a subscription that has read nothing yet. */
+export function firstProgress(paused: Ledger['paused']): Fields {
+  const counts = { delivered: 0, failedAttempts: 0, deadLetters: 0, dropped: 0, lost: 0, filterErrors: 0 }
+  return { cursors: [], paused, job: null, isRedriveWhole: false, counts }
+}
+
 export class Progress {
   readonly ledger: Ledger
   readonly #store: Store
@@ -52,14 +58,7 @@ export class Progress {
     this.#delivery = delivery
     this.#budget = budget
     this.#afterWrite = afterWrite
-    const counts = { delivered: 0, failedAttempts: 0, deadLetters: 0, dropped: 0, lost: 0, filterErrors: 0 }
-    const { cursors, ...ledger } = store.get<Fields>('progress') ?? {
-      cursors: [],
-      paused: null,
-      job: null,
-      isRedriveWhole: false,
-      counts,
-    }
+    const { cursors, ...ledger } = store.get<Fields>('progress') ?? firstProgress(null)
     this.ledger = ledger
     for (const saved of cursors) {
       const cursor = cursorOf(saved.source, saved, saved.position, saved.end)

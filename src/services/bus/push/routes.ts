@@ -19,6 +19,7 @@ import { TEST_MS_MAX } from './courier.ts'
 import { hasLoop } from './dead-letter.ts'
 import { type FullSpec, groupOf, rightsToDeliver } from './definition.ts'
 import { PushResources } from './resources.ts'
+import type { Saved } from './saved-subscription.ts'
 import {
   attemptSchema,
   type Range,
@@ -36,6 +37,8 @@ const SUBSCRIPTIONS_MAX = 'loggerhead.events.push.subscriptions.max'
 const PARTITIONS_EACH = 100
 const named = v.strictObject({ name: subscriptionName })
 const VIEW = { description: 'The subscription with its status.', schema: subscriptionSchema }
+
+type Asker = Pick<Call, 'bus' | 'host' | 'principal'>
 
 interface Asked<Body = undefined> {
   readonly principal: Principal
@@ -56,6 +59,15 @@ const flows = workerList(subscriptions, 'flows', ({ name, runner }) => {
   const { spec, principal } = runner.definition
   return { name, user: principal.user, topics: spec.topics, deadLetterTopic: spec.deadLetterTopic }
 })
+export const saveSubscriptions = workerList(subscriptions, 'save', (one, input: { withSecrets: boolean }) =>
+  one.save(input.withSecrets),
+)
+const restore = workerCall(
+  subscriptions,
+  'restore',
+  { access: 'create' },
+  (one, input: { saved: Saved; spec: FullSpec }) => one.restore(input.saved, input.spec),
+)
 
 /** A route that the owner serves. Its only response has `status`, and by default the subscription. */
 interface Action<Body> {
@@ -194,8 +206,21 @@ export const subscriptionRemotes: readonly Remote[] = [
   put,
   list,
   flows,
+  saveSubscriptions,
+  restore,
   ...Object.values(actions).map(({ remote }) => remote),
 ]
+
+/**
+ * Creates a subscription of a lost cluster, within the rules for a PUT. Returns a sentence about its state.
+ */
+export async function restoreSubscription(bus: Call['bus'], saved: Saved): Promise<string> {
+  const { name, fields } = saved
+  const spec = fullSpecOf(name, fields.spec)
+  await checkSpec(name, spec, { bus, host: bus.host, principal: fields.principal })
+  const { paused } = await restore.call(bus, name, { saved, spec })
+  return paused === null ? 'it is running' : `it is paused, because ${paused}`
+}
 
 function fullSpecOf(
   name: string,
@@ -204,7 +229,7 @@ function fullSpecOf(
   return { ...fields, topics: [...new Set(fields.topics)], deadLetterTopic }
 }
 
-async function checkSpec(name: string, spec: FullSpec, call: Call): Promise<void> {
+async function checkSpec(name: string, spec: FullSpec, call: Asker): Promise<void> {
   const { bus, host } = call
   const check = (field: string, problem: string | undefined) => {
     if (problem) throw refusal(400, 'INVALID_REQUEST', `${field}: ${problem}`)
@@ -233,7 +258,7 @@ type Readers = readonly { readonly topics: readonly string[]; readonly user: str
  * Refuses a change that leads beyond the caller's share of the limit, unless it needs no more room than
  * before.
  */
-function requireRoom({ host, principal }: Call, after: Readers, before: Readers): void {
+function requireRoom({ host, principal }: Asker, after: Readers, before: Readers): void {
   const most = host.settings.value(SUBSCRIPTIONS_MAX)
   const own = after.filter(({ user }) => user === ownerOf(principal.user))
   const fits = (sizeOf: (readers: Readers) => number, limit: number) =>

@@ -12,9 +12,12 @@ import { partitionsOf } from '../../../client/cluster-view.ts'
 import { deleteGroup } from '../../../client/groups.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { offsetsAt, readBounds } from '../../../client/offsets.ts'
+import { keyOf } from '../../../client/topic-partition.ts'
 import { settle } from '../../../client/topics.ts'
 import { Operation } from '../../../security/acl.ts'
 import type { Principal } from '../../../security/authorizer.ts'
+import { sourceOfUser } from '../../../security/credentials.ts'
+import type { SavedSubscription } from '../../../storage/remote/cluster-snapshot.ts'
 import { refusal } from '../../api/failure.ts'
 import { onGroup, onTopic, requireRights } from '../../api/rights.ts'
 import { type Bus, type Host, withClient } from '../core/context.ts'
@@ -24,8 +27,9 @@ import type { Store } from '../state/store.ts'
 import { remainingOf } from './cursor.ts'
 import { type Definition, type FullSpec, groupOf, rightsToChange, rightsToDeliver } from './definition.ts'
 import { isWhole, type JobKind, planJob } from './job.ts'
-import { RETRY } from './progress.ts'
+import { firstProgress, RETRY } from './progress.ts'
 import { Runner } from './runner.ts'
+import { type Saved, savedOf } from './saved-subscription.ts'
 import type { Attempt, Range, SubscriptionView } from './schemas.ts'
 import { newSecret } from './signature.ts'
 
@@ -92,6 +96,50 @@ export class Subscription {
     // The new definition has all its rights. A pause for any other reason still stands.
     if (lack && this.runner?.ledger.paused === lack) await this.resume(principal)
     return { ...this.view(), ...(!old && { secret }) }
+  }
+
+  save(withSecrets: boolean): SavedSubscription | undefined {
+    const { runner } = this
+    return (
+      runner && savedOf(runner, { withSecrets, canLogIn: this.#host.canLogIn(runner.definition.principal) })
+    )
+  }
+
+  /** Begins at the positions of a snapshot. It can be repeated, and replaces nothing. */
+  async restore({ positions, fields }: Saved, spec: FullSpec): Promise<{ paused: string | null }> {
+    const host = this.#host
+    const offsets = new Map(positions.map(one => [keyOf(one), one.offset]))
+    const starts: Record<string, number[]> = {}
+    for (const topic of spec.topics) {
+      const image = host.findTopic(topic)
+      if (!image)
+        throw refusal(503, 'UNKNOWN_TOPIC_OR_PARTITION', `${topic} is not known everywhere yet: try again`)
+      starts[image.topicId] = image.partitions.map(
+        (_, partition) => offsets.get(keyOf({ topic, partition })) ?? 0,
+      )
+    }
+    if (this.runner && JSON.stringify(this.runner.definition.starts) !== JSON.stringify(starts))
+      throw refusal(
+        409,
+        'SUBSCRIPTION_EXISTS',
+        'another one is in the way, and may have begun after the restored events: delete it',
+      )
+    if (!this.runner) {
+      const { principal: user, canLogIn, paused, secret = newSecret(host.random) } = fields
+      // A restored user has a new id.
+      const userId =
+        canLogIn && user.userId !== undefined
+          ? host.userIdOf(user.user, sourceOfUser(user.userId))
+          : user.userId
+      const definition: Definition = { spec, principal: { ...user, userId }, starts, secret }
+      await this.#store.write([
+        { item: 'definition', fields: definition },
+        { item: 'progress', fields: firstProgress(paused) },
+      ])
+      this.#run()
+    }
+    const runner = this.#require()
+    return { paused: runner.ledger.paused ?? runner.findLack() ?? null }
   }
 
   async delete(principal: Principal): Promise<void> {
