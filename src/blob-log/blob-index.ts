@@ -36,6 +36,11 @@ const RUN_GAP_MAX = 4
 const offsetOf = (entry: Buffer) => entry.readUIntBE(0, 6)
 const sizeOf = (entry: Buffer) => entry.readUInt32BE(6)
 
+/** Returns the size with which a record counts in `LiveBytes`. */
+export function liveBytesOf(key: Buffer, value: Buffer): number {
+  return key.length + value.length + RECORD_OVERHEAD_BYTES
+}
+
 export interface BlobIndexOptions {
   readonly state: PartitionState
   readonly partition: Partition
@@ -128,7 +133,7 @@ export class BlobIndex {
       if (old) change.operations.push({ type: 'delete', key })
       return
     }
-    const size = record.key.length + record.value.length + RECORD_OVERHEAD_BYTES
+    const size = liveBytesOf(record.key, record.value)
     const kept = this.#options.isData(record.key) ? NO_VALUE : record.value
     const value = Buffer.allocUnsafe(POINTER_BYTES + kept.length)
     value.writeUIntBE(record.offset, 0, 6)
@@ -202,6 +207,19 @@ export class IndexView implements View {
   async pointsAt(key: Buffer, offset: number): Promise<boolean> {
     const entry = await this.#entryOf(key)
     return entry !== undefined && offsetOf(entry) === offset
+  }
+
+  /** Yields the live records from one offset up to, but without, another. It reads the whole index. */
+  async *recordsBetween(from: number, to: number): AsyncGenerator<{ key: Buffer; offset: number }> {
+    const { state, turnBudget } = this.#options
+    const prefix = state.key(KEY)
+    for await (const entries of state.scan(prefixRange(prefix), {}, this.#snapshot)) {
+      for (const { key, value } of entries) {
+        const offset = offsetOf(value)
+        if (offset >= from && offset < to) yield { key: Buffer.from(key.subarray(prefix.length)), offset }
+      }
+      await turnBudget.pause()
+    }
   }
 
   async scan(range: Required<KeyRange>, limit: number): Promise<BlobEntry[]> {

@@ -7,19 +7,30 @@
  * - The snapshot is synced. So after a crash, the index points at no removed record either.
  * - No view that is older than the snapshot is open.
  * - A tombstone goes only after all earlier dead records, and only if every replica has it.
+ * - A damaged segment is left to the repair from other replicas. Without those, it is salvaged as soon as all
+ *   its live records can be read. The bytes that go may have been tombstones, so this needs a full pass.
  */
 import type { Clock, Timer, TurnBudget } from '../base/clock.ts'
 import type { Partition } from '../cluster/partitions/partition.ts'
+import { KafkaError } from '../protocol/errors.ts'
 import { readRecords } from '../protocol/record.ts'
 import { batchBytesOf, isControl } from '../protocol/record-batch.ts'
 import type { Cleaner, Collect, Collector } from '../storage/directory/cleaner.ts'
 import { withOnly } from '../storage/log/compaction/cleaner-batch.ts'
-import { CleaningStoppedError, SegmentRewriter } from '../storage/log/compaction/segment-rewriter.ts'
+import type { Cleaned } from '../storage/log/compaction/cleaner-run.ts'
+import {
+  CleaningStoppedError,
+  NoRoomError,
+  type Rewrite,
+  SegmentRewriter,
+} from '../storage/log/compaction/segment-rewriter.ts'
+import { isDamage } from '../storage/log/damaged-segments.ts'
 import type { PartitionLog } from '../storage/log/partition-log.ts'
 import type { Segment } from '../storage/log/segment.ts'
-import type { BlobIndex, IndexView } from './blob-index.ts'
+import { type BlobIndex, type IndexView, liveBytesOf } from './blob-index.ts'
 import type { Room } from './command-runner.ts'
 import { type GarbagePlan, isWorthRewriting, planCollection } from './garbage-plan.ts'
+import type { LiveBytes } from './live-bytes.ts'
 import type { OpenViews } from './open-views.ts'
 
 /**
@@ -47,16 +58,38 @@ interface Mark {
   readonly view: IndexView
   readonly applied: number
   readonly lastView: number
-  /** The live bytes of each segment that was sealed and applied at that moment. */
-  readonly liveBytes: ReadonlyMap<Segment, number>
+  readonly live: LiveBytes
+  /** The segments that were sealed and applied at that moment. */
+  readonly sealed: ReadonlySet<Segment>
 }
+
+/** One turn of the cleaner. */
+interface Round extends Mark {
+  readonly log: PartitionLog
+  readonly rewriter: SegmentRewriter
+  readonly result: Cleaned
+}
+
+/** The things that a rewrite has learned about its segment. */
+interface Residue {
+  /** The bytes beyond the live records: headers of batches, and tombstones. */
+  readonly bytes: number
+  readonly tombstoneBytes: number
+  /** The pieces of a split share a counter of `LiveBytes`. This is its start, and this segment's part of it. */
+  readonly countedFrom: number
+  readonly liveShare: number
+}
+
+/** Lets a piece look wholly dead, so that a rewrite weighs it. */
+const UNWEIGHED: Residue = { bytes: 0, tombstoneBytes: 0, countedFrom: Infinity, liveShare: 0 }
 
 type Weighed = ReturnType<GarbageCollector['weigh']>
 
 export class GarbageCollector implements Collector {
   readonly #options: GarbageCollectorOptions
-  /** The bytes of a rewritten segment beyond its live records: headers of batches, and tombstones. */
-  readonly #residues = new WeakMap<Segment, { bytes: number; tombstoneBytes: number }>()
+  readonly #residues = new WeakMap<Segment, Residue>()
+  /** For a damaged segment, a live record that cannot be read. */
+  readonly #unreadable = new WeakMap<Segment, { key: Buffer; offset: number }>()
   #mark: Mark | undefined
   #collecting: Promise<unknown> | undefined
   #timer: Timer | undefined
@@ -87,30 +120,35 @@ export class GarbageCollector implements Collector {
   }
 
   async prepare(log: PartitionLog, untouchableFrom: number): Promise<Collect | undefined> {
-    const { partition, index, views } = this.#options
+    const { partition, index, views, room } = this.#options
     if (log !== partition.log) return undefined
-    if (!this.#options.room.isFull()) log.spareBytes = SPARE_BYTES
+    if (!room.isFull()) log.spareBytes = SPARE_BYTES
     if (this.#isRollDue(log)) {
       await log.rollEarly()
       this.#lookSoon()
     }
     const end = Math.min(untouchableFrom, index.applied)
     const sealed = log.segments.filter(({ endOffset = Infinity }) => endOffset <= end)
+    const isDue = this.#plan(log, sealed) ?? (await this.#findSalvageable(log, sealed))
     if (this.#isClosed) return undefined
-    if (!this.#mark && this.#plan(log, sealed)) {
-      const liveBytes = new Map(sealed.map(segment => [segment, this.#liveBytesOf(segment)]))
-      this.#mark = { view: index.snapshot(), applied: index.applied, lastView: views.lastId, liveBytes }
+    if (!this.#mark && isDue) {
+      const moment = { applied: index.applied, lastView: views.lastId, live: index.live.copy() }
+      this.#mark = { ...moment, view: index.snapshot(), sealed: new Set(sealed) }
     }
     const mark = this.#mark
     if (!mark) return undefined
-    if (!views.endUpTo(mark.lastView, this.#limitsOf(log).isDiskFull)) return void this.#lookSoon()
+    if (!views.endUpTo(mark.lastView, room.isFull())) return void this.#lookSoon()
     await index.sync().catch(error => this.#rethrow(error))
     return (environment, options) => {
       // With the cleaner's rests, garbage would grow faster than it goes while clients overwrite objects.
       const pause = () => this.#options.turnBudget.pause()
       const isStopped = () => this.#isClosed || options.isStopped()
       const rewriter = new SegmentRewriter(log, environment, { ...options, isStopped, pause })
-      const collecting = this.#collect(log, mark, rewriter, options.floor)
+      const result = { cleanedTo: 0, bytesBefore: 0, bytesAfter: 0 }
+      const collecting = this.#collect(
+        { ...mark, log, rewriter, result },
+        Math.min(options.floor, mark.applied),
+      )
       this.#collecting = collecting.catch(() => {})
       return collecting
     }
@@ -126,33 +164,33 @@ export class GarbageCollector implements Collector {
     this.#mark?.view.release()
   }
 
-  weigh(segment: Segment, liveBytes = this.#liveBytesOf(segment)) {
+  weigh(segment: Segment, live = this.#options.index.live) {
     const { baseOffset, endOffset, sizeBytes, indexBytes } = segment
     const residue = this.#residues.get(segment)
+    const counted = live.between(residue?.countedFrom ?? baseOffset, endOffset ?? Infinity)
+    const liveBytes = Math.round(counted * (residue?.liveShare ?? 1))
     const deadBytes = Math.max(0, sizeBytes - liveBytes - (residue?.bytes ?? 0))
     // Tombstones that a replica still lacks must not call for one full pass after another.
     const isHeldByAll = (endOffset ?? Infinity) <= this.#options.partition.replica.heldByAllEnd
     const tombstoneBytes = isHeldByAll ? (residue?.tombstoneBytes ?? 0) : 0
-    return { segment, baseOffset, endOffset, sizeBytes, indexBytes, deadBytes, tombstoneBytes }
+    const isDamaged = this.#options.partition.log.damagedSegments.has(segment)
+    return { segment, baseOffset, endOffset, sizeBytes, indexBytes, deadBytes, tombstoneBytes, isDamaged }
   }
 
-  async #collect(log: PartitionLog, mark: Mark, rewriter: SegmentRewriter, floor: number) {
-    const result = { cleanedTo: 0, bytesBefore: 0, bytesAfter: 0 }
+  /** `floor` is the offset below which a full pass drops tombstones. */
+  async #collect(round: Round, floor: number): Promise<Cleaned> {
+    const { log, result } = round
     try {
       // A repair may have replaced a segment since the mark.
-      const firstUnknown = log.segments.findIndex(segment => !mark.liveBytes.has(segment))
-      const plan = this.#plan(log, log.segments.slice(0, firstUnknown), mark)
+      const firstUnknown = log.segments.findIndex(segment => !round.sealed.has(segment))
+      const known = log.segments.slice(0, firstUnknown)
+      const plan = this.#plan(log, known, round.live)
       for (const group of plan?.groups ?? []) {
         const segments = group.map(({ segment }) => segment)
-        const sieve = new Sieve(mark.view, plan!.isFullPass ? Math.min(floor, mark.applied) : 0)
-        const rewritten = await rewriter.rewrite(segments, (buffer, at) => sieve.keep(buffer, at))
-        const liveBytes = segments.reduce((sum, segment) => sum + mark.liveBytes.get(segment)!, 0)
-        const bytes = rewritten.sizeBytes - liveBytes
-        this.#residues.set(rewritten, { bytes, tombstoneBytes: sieve.tombstoneBytes })
-        result.cleanedTo = Math.max(result.cleanedTo, rewritten.endOffset!)
-        result.bytesBefore += segments.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
-        result.bytesAfter += rewritten.sizeBytes
+        await this.#rewriteInRoom(round, segments, plan!.isFullPass ? floor : 0)
       }
+      const damaged = await this.#findSalvageable(log, known)
+      if (damaged) await this.#salvage(round, damaged, floor)
       log.spareBytes = Math.min(
         SPARE_BYTES,
         log.spareBytes + Math.max(0, result.bytesBefore - result.bytesAfter),
@@ -161,30 +199,106 @@ export class GarbageCollector implements Collector {
     } catch (error) {
       return this.#rethrow(error)
     } finally {
-      mark.view.release()
+      round.view.release()
       this.#mark = undefined
     }
   }
 
-  #plan(log: PartitionLog, segments: readonly Segment[], mark?: Mark): GarbagePlan<Weighed> | undefined {
-    const weighed = segments.map(segment => this.weigh(segment, mark?.liveBytes.get(segment)))
+  /** Rewrites a group as a whole, or piece by piece if the disk lacks the room for that. */
+  async #rewriteInRoom(round: Round, group: readonly Segment[], tombstonesFrom: number): Promise<void> {
+    const { rewriter } = round
+    try {
+      return await this.#rewrite(round, group, tombstonesFrom, { bytesMax: await rewriter.room() })
+    } catch (error) {
+      if (!(error instanceof NoRoomError)) throw error
+    }
+    for (const segment of group)
+      for (const piece of await rewriter.split(segment)) await this.#rewrite(round, [piece], tombstonesFrom)
+  }
+
+  async #rewrite(
+    round: Round,
+    group: readonly Segment[],
+    tombstonesFrom: number,
+    how?: Omit<Rewrite, 'keep'>,
+  ) {
+    const { log, rewriter, live, result } = round
+    const sieve = new Sieve(round.view, tombstonesFrom)
+    const rewritten = await rewriter.rewrite(group, { ...how, keep: (buffer, at) => sieve.keep(buffer, at) })
+    const { liveBytes, tombstoneBytes, firstLive } = sieve
+    const countedFrom = firstLive === undefined ? rewritten.baseOffset : live.startOf(firstLive)
+    // A counter can lag behind the snapshot. The segment must not look dead because of that.
+    const counted = live.between(countedFrom, rewritten.endOffset!)
+    const liveShare = counted > 0 ? liveBytes / counted : 0
+    const bytes = rewritten.sizeBytes - (counted > 0 ? liveBytes : 0)
+    this.#residues.set(rewritten, { bytes, tombstoneBytes, countedFrom, liveShare })
+    // After a restart, the first piece of a split seems to have the live bytes of all.
+    const head = log.segments.findLast(({ baseOffset }) => baseOffset <= countedFrom)
+    if (head && !this.#residues.has(head)) this.#residues.set(head, UNWEIGHED)
+    result.cleanedTo = Math.max(result.cleanedTo, rewritten.endOffset!)
+    result.bytesBefore += group.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
+    result.bytesAfter += rewritten.sizeBytes
+  }
+
+  /** Returns the first damaged segment, unless a peer may repair it, or it is known to be needed. */
+  async #findSalvageable(log: PartitionLog, sealed: readonly Segment[]): Promise<Segment | undefined> {
+    const { partition, index } = this.#options
+    const damaged = sealed.find(segment => log.damagedSegments.has(segment) && !segment.isDeleted)
+    if (!damaged || partition.replica.isReplicated) return undefined
+    const record = this.#unreadable.get(damaged)
+    if (!record) return damaged
+    const isLive = await index.current
+      .pointsAt(record.key, record.offset)
+      .catch(error => this.#rethrow(error))
+    return isLive ? undefined : damaged
+  }
+
+  /** Replaces a damaged segment with its live records, if all of them can be read. */
+  async #salvage(round: Round, damaged: Segment, floor: number): Promise<void> {
+    const { log, view, rewriter } = round
+    const { sizeBytes, deadBytes } = this.weigh(damaged, round.live)
+    // A damaged segment cannot be split.
+    if (damaged.endOffset! > floor || sizeBytes - deadBytes > (await rewriter.room()))
+      throw new NoRoomError(`${damaged.path} cannot be salvaged yet`)
+    const offsets: number[] = []
+    for await (const record of view.recordsBetween(damaged.baseOffset, damaged.endOffset!)) {
+      try {
+        await Array.fromAsync(rewriter.batchesAt([record.offset]))
+      } catch (error) {
+        if (!isDamage(error instanceof KafkaError ? error.cause : error)) throw error
+        return void this.#unreadable.set(damaged, record)
+      }
+      offsets.push(record.offset)
+    }
+    for (const segment of log.segments.slice(0, log.segments.indexOf(damaged)))
+      await this.#rewriteInRoom(round, [segment], floor)
+    await this.#rewrite(round, [damaged], floor, {
+      batches: rewriter.batchesAt(Float64Array.from(offsets).sort()),
+    })
+  }
+
+  #plan(log: PartitionLog, segments: readonly Segment[], live?: LiveBytes): GarbagePlan<Weighed> | undefined {
+    const weighed = segments.map(segment => this.weigh(segment, live))
     return planCollection(weighed, this.#limitsOf(log))
   }
 
   #isRollDue(log: PartitionLog): boolean {
-    const { index, clock } = this.#options
+    const { index, clock, partition } = this.#options
     if (!log.active || !log.isUsable || log.replacing || index.applied < log.endOffset) return false
     const [active, limits] = [this.weigh(log.active), this.#limitsOf(log)]
-    const isIdle = limits.isDiskFull || clock.mono() - this.#changedAt >= IDLE_MS
+    if (active.isDamaged) return active.sizeBytes > 0 && !partition.replica.isReplicated
+    const isIdle = limits.freeBytes === 0 || clock.mono() - this.#changedAt >= IDLE_MS
     return isIdle && active.deadBytes >= limits.segmentBytes * ROLL_SHARE && isWorthRewriting(active, limits)
   }
 
-  #liveBytesOf({ baseOffset, endOffset = Infinity }: Segment): number {
-    return this.#options.index.live.between(baseOffset, endOffset)
-  }
-
-  #limitsOf({ settings: { segmentBytes, indexBytesMax } }: PartitionLog) {
-    return { segmentBytes, indexBytesMax, isDiskFull: this.#options.room.isFull() }
+  #limitsOf({ sizeBytes, settings: { segmentBytes, indexBytesMax } }: PartitionLog) {
+    const { room, index } = this.#options
+    return {
+      segmentBytes,
+      indexBytesMax,
+      freeBytes: room.freeBytes(),
+      garbageBytes: sizeBytes - index.live.total,
+    }
   }
 
   /** An index that was lost is no fault of the log, which the cleaner would give up on. */
@@ -197,6 +311,9 @@ export class GarbageCollector implements Collector {
 class Sieve {
   /** The size of the tombstones that were kept. */
   tombstoneBytes = 0
+  /** The size of the live records, and the offset of the first one. */
+  liveBytes = 0
+  firstLive: number | undefined
   readonly #view: IndexView
   readonly #tombstonesFrom: number
 
@@ -215,6 +332,9 @@ class Sieve {
       if (key && !(value ? await this.#view.pointsAt(key, offset) : offset >= this.#tombstonesFrom)) continue
       kept.push(record)
       if (key && !value) this.tombstoneBytes += key.length + 8
+      if (!key || !value) continue
+      this.liveBytes += liveBytesOf(key, value)
+      this.firstLive ??= offset
     }
     if (kept.length === 0) return undefined
     return kept.length === records.length ? whole : withOnly(buffer, at, kept)

@@ -1,13 +1,13 @@
 /**
  * Counts the bytes of the live records in each stretch of a log. A stretch begins at the base offset that its
  * segment had when the record was applied. Compaction keeps offsets and live records, so it changes no
- * counter, even if it merges segments.
+ * counter, even if it merges or splits segments.
  */
 import { partitionPoint } from '../base/collections/sorted-set.ts'
 
 export class LiveBytes {
   /** In ascending order. A stretch without live records has no counter. */
-  readonly #counters: { readonly start: number; bytes: number }[] = []
+  #counters: { readonly start: number; bytes: number }[] = []
   #total = 0
 
   get total(): number {
@@ -36,6 +36,13 @@ export class LiveBytes {
     this.#counters[at]!.bytes += bytes
     this.#total += bytes
     if (this.#counters[at]!.bytes === 0) this.#counters.splice(at, 1)
+  }
+
+  copy(): LiveBytes {
+    const copy = new LiveBytes()
+    copy.#counters = this.#counters.map(counter => ({ ...counter }))
+    copy.#total = this.#total
+    return copy
   }
 
   #countBelow(offset: number): number {

@@ -56,6 +56,29 @@ test('below the reserve, producing fails and everything else works', { tags: 'sy
   expect(deleted.responses[0]?.errorCode).toBe(0)
 })
 
+test('below the reserve, a compacted topic takes tombstones, and they free its space', {
+  tags: 'system',
+}, async () => {
+  const dataDir = await temporaryFolder()
+  const first = await startLiveBroker({ dataDir })
+  await createTopic(first.client, 't', { configs: { 'cleanup.policy': 'compact' } })
+  await produce(first.client, 't', recordsAt(Date.now(), ['large', 'x'.repeat(300_000)], ['small', 'x']))
+  await produce(first.client, 't', recordsAt(Date.now(), ['large', null]))
+  await first.client.close()
+  await first.broker.close()
+  const { bavail, bsize } = await statfs(tmpdir())
+  const config = {
+    'loggerhead.disk.reserve.bytes': Math.floor(bavail * bsize * 1.4),
+    'loggerhead.disk.reserve.ratio': 1,
+    'log.cleaner.backoff.ms': 20,
+  }
+  const { client } = await startLiveBroker({ dataDir, config })
+  const mixed = recordsAt(Date.now(), ['large', null], ['small', 'y'])
+  expect((await produce(client, 't', mixed)).errorCode).toBe(STORAGE_ERROR)
+  expect((await produce(client, 't', recordsAt(Date.now(), ['other', null]))).errorCode).toBe(0)
+  await until(async () => (await fetchAll(client, 't'))[0] === 'x')
+})
+
 test('near the reserve, producers get a throttle time and are not read until it is over', {
   tags: 'system',
 }, async () => {

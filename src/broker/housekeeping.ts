@@ -59,6 +59,7 @@ export function openHousekeeping(options: HousekeepingOptions): Housekeeping {
     floorOf: options.floorOf,
     isPaused: () => isCutOff() || !options.agreement.isOnEverywhere('log.cleaner.enable'),
     hasOldGuards: () => options.cluster.metadata.featureLevel < FeatureLevel.GUARD_END_OFFSET,
+    isFull: root => space.refusalOf(root) !== undefined,
   })
   const space: DiskSpace = new DiskSpace({
     disk,

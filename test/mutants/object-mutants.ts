@@ -12,8 +12,8 @@ export const objectMutants: readonly Mutant[] = [
   {
     breaks: 'a tombstone goes while an earlier segment has its key',
     file: 'src/blob-log/garbage-collector.ts',
-    text: 'plan!.isFullPass ? Math.min(floor, mark.applied) : 0',
-    instead: 'Math.min(floor, mark.applied)',
+    text: 'plan!.isFullPass ? floor : 0',
+    instead: 'floor',
   },
   {
     breaks: 'a follower answers a read while it has a hole',

@@ -270,6 +270,66 @@ test.each([
   }),
 )
 
+test.each([1, 3])(
+  'deletions free the full disks of %i brokers, although no segment fits into the rest',
+  brokers =>
+    Scene.play(brokers, async scene => {
+      const { cluster } = scene
+      const keys = Array.from({ length: 60 }, (_, at) => `${at}`)
+      for (const key of keys) await scene.put(await scene.bucket(), key, 32 << 10)
+      await cluster.pause(5_000)
+      for (const nodeId of cluster.nodes) {
+        await scene.broker(nodeId).context.directories[0]!.checkpoint()
+        await scene.leaveRoom(nodeId, 400_000)
+      }
+      for (const third of [0, 1]) {
+        const bucket = await scene.bucket(1)
+        for (const key of keys)
+          if (Number(key) % 3 === third) await bucket.write('deleteObject', { key, cause })
+        for (const nodeId of cluster.nodes) await scene.shrinks(nodeId, (2 - third) * 700_000)
+        await scene.broker(1).close()
+        await cluster.start(1)
+      }
+      for (const key of keys) if (Number(key) % 3 === 2) await scene.get(await scene.bucket(1), key)
+    }),
+)
+
+test.each(['a flipped bit', 'a missing segment'])(
+  '%s keeps only its own space, until its objects are deleted',
+  kind =>
+    Scene.play(1, async scene => {
+      const { cluster } = scene
+      let bucket = await scene.bucket()
+      await scene.put(bucket, 'deleted', 1)
+      await scene.put(bucket, 'first', 900_000)
+      await scene.put(bucket, 'hit', 250_000)
+      await bucket.write('deleteObject', { key: 'deleted', cause })
+      await scene.put(bucket, 'near', 600_000)
+      await scene.put(bucket, 'last', 250_000)
+      await scene.broker(1).close()
+      const [{ disk }, { path }] = [cluster.hosts.get(1)!, scene.partition(1).log.segments[1]!]
+      if (kind === 'a flipped bit') disk.flip(path, 100_000)
+      else await disk.remove(path)
+      await cluster.start(1)
+      bucket = await scene.bucket(1)
+      await bucket.write('deleteObject', { key: 'near', cause })
+      await scene.churn(bucket)
+      await scene.shrinks(1, kind === 'a flipped bit' ? 2_100_000 : 1_200_000)
+      expect(await outcomeOf(scene.get(bucket, 'hit'))).toBe('CORRUPT_MESSAGE')
+      await cluster.pause(20_000)
+      expect(scene.partition(1).log.damagedSegments.isEmpty).toBe(false)
+
+      await bucket.write('deleteObject', { key: 'hit', cause })
+      await cluster.pause(25_000)
+      await scene.shrinks(1, 1_200_000)
+      expect(scene.partition(1).log.damagedSegments.isEmpty).toBe(true)
+      const records = await recordsOf(scene.broker(1), TOPIC)
+      await scene.restartWithoutIndex(1)
+      expect(await scene.get(await scene.bucket(1), 'first')).toBe(900_000)
+      expect(await recordsOf(scene.broker(1), TOPIC)).toEqual(records)
+    }),
+)
+
 test('a write ends with an error if the followers answer, but store nothing', () =>
   Scene.play(3, async scene => {
     const bucket = await scene.bucket()

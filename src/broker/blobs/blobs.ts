@@ -74,6 +74,14 @@ export class Blobs {
     })
     const room = {
       isFull: () => space.refusalOf(partition.log.root) !== undefined,
+      freeBytes: () => {
+        const {
+          availableBytes = Infinity,
+          reserveBytes = 0,
+          isRefusing,
+        } = space.find(partition.log.root) ?? {}
+        return isRefusing ? 0 : Math.max(0, availableBytes - reserveBytes)
+      },
       findRefusal: () => space.refusalOf(partition.log.root) ?? this.#findFullFollowers(partition),
       noteWritten: (bytes: number) => space.wrote(partition.log.root, bytes),
     }
@@ -99,11 +107,8 @@ export class Blobs {
       this.#hosted.delete(topicId)
       return replica.close().finally(release)
     }
-    const freeBytes = () => {
-      const { availableBytes = Infinity, reserveBytes = 0 } = space.find(partition.log.root) ?? {}
-      // A disk that does not tell its size counts as 1 PiB, because JSON has no infinity.
-      return room.findRefusal() ? 0 : Math.max(0, Math.min(2 ** 50, availableBytes - reserveBytes))
-    }
+    // A disk that does not tell its size counts as 1 PiB, because JSON has no infinity.
+    const freeBytes = () => (room.findRefusal() ? 0 : Math.min(2 ** 50, room.freeBytes()))
     const hosted = new HostedReplica({ replica, partition, client, owner, clock, logger, freeBytes, onClose })
     this.#hosted.set(topicId, hosted)
     return hosted

@@ -25,6 +25,7 @@ import {
   type ProduceTopic,
   type ProduceTopicResult,
 } from '../../protocol/messages/produce.ts'
+import { openRecords } from '../../protocol/record.ts'
 import {
   BATCH_HEADER_BYTES,
   baseSequenceOf,
@@ -34,6 +35,7 @@ import {
   producerOf,
   recordCountOf,
 } from '../../protocol/record-batch.ts'
+import { findDamage } from '../../protocol/record-batch-check.ts'
 import type { RequestOf, ResponseOf } from '../../protocol/schema.ts'
 import { Operation } from '../../security/acl.ts'
 import type { RequestContext } from '../context.ts'
@@ -338,8 +340,26 @@ function requireAcceptable(
   partition.requireOpenToClients() // before a transaction takes in the partition
   requireCodecOf(context.version, records)
   const refusal = context.broker.refusesAppends(partition)
-  if (refusal) throw new KafkaError('KAFKA_STORAGE_ERROR', refusal)
+  if (refusal && !freesSpace(partition, records, context))
+    throw new KafkaError('KAFKA_STORAGE_ERROR', refusal)
   return records
+}
+
+/** The records of a larger batch would take too long to look at in one turn. */
+const TOMBSTONE_BATCH_BYTES_MAX = 1 << 20
+
+/** Returns whether a batch has only tombstones, which may take half of a full disk's reserve. */
+function freesSpace({ log }: Partition, batch: Buffer, { broker }: RequestContext): boolean {
+  const space = broker.space.find(log.root)
+  if (!log.settings.isCompacted || !space || space.availableBytes < space.reserveBytes / 2) return false
+  const isCheap = batch.length >= BATCH_HEADER_BYTES && batch.length <= TOMBSTONE_BATCH_BYTES_MAX
+  if (!isCheap || findDamage(batch, 0, batch.length) || codecOf(batch, 0) !== Compression.none) return false
+  const { cursor, count } = openRecords(batch, 0)
+  while (cursor.recordsRead < count) {
+    cursor.next()
+    if (cursor.valueBytes >= 0) return false
+  }
+  return true
 }
 
 /** The first version of Produce whose clients know TRANSACTION_ABORTABLE (KIP-890). */

@@ -15,7 +15,6 @@ import {
   writeIdentity,
 } from '../../../test/support/one-log.ts'
 import { readWhole } from '../../base/disk.ts'
-import { type LogFields, silentLogger } from '../../base/logger.ts'
 import { hasDeleteHorizon, lastOffsetOf } from '../../protocol/record-batch.ts'
 import { Guard } from '../log/guard.ts'
 import type { LogSettings } from '../log/log-settings.ts'
@@ -266,7 +265,7 @@ test('a reader waits while a segment is replaced, and then reads the new one', a
   next.sizeBytes = first!.sizeBytes
   next.endOffset = first!.endOffset
   const swapped = Promise.withResolvers<void>()
-  const replacing = one.log.replaceSegments([first!], next, () => swapped.promise)
+  const replacing = one.log.replaceSegments([first!], [next], () => swapped.promise)
   const reading = Promise.resolve(one.log.read(0, 1, one.log.endOffset, true))
   await one.clock.settle()
   swapped.resolve()
@@ -317,19 +316,24 @@ test('idempotent producers keep their sequences when a cleaned log is read from 
   expect(batches.map(batch => lastOffsetOf(batch, 0))).toEqual([2, 3])
 })
 
-test('a damaged log is not changed, and is reported once as uncleanable', async () => {
-  const one = await openTyped()
+test('the rounds pass over a damaged segment, keep later tombstones, and return after its repair', async () => {
+  const one = await openTyped({ deleteRetentionMs: 0 })
   await one.directory.checkpoint()
-  one.disk.flip(`${FOLDER}/${segmentName(3, '.log')}`, 70)
-  const events: LogFields[] = []
-  const cleaner = cleanerOf(one, { logger: { ...silentLogger, error: fields => void events.push(fields) } })
+  const damaged = one.log.segments[1]!
+  one.disk.flip(damaged.path, 70)
+  const cleaner = cleanerOf(one)
+  for (const key of ['d', 'e', 'e', 'e', 'e']) {
+    await rollWith(one, { key, value: key === 'd' ? null : 'x' })
+    while (await cleaner.run());
+  }
+  expect(cleaner.counters.uncleanable).toBe(0)
+  expect(linesOf(await readAll(one.log, 5))).toEqual(['5 b=null', '7 d=null', '10 e=x', '11 e=x'])
+
+  one.disk.flip(damaged.path, 70)
+  one.log.damagedSegments.delete(damaged)
+  await rollWith(one, { key: 'f', value: 'x' })
   await cleaner.run()
-  expect(await cleaner.run()).toBe(false)
-  expect(events.map(({ event, partition }) => [event, partition])).toEqual([
-    ['compaction-failed', 'events-0'],
-  ])
-  expect(one.log.segments.map(({ baseOffset }) => baseOffset)).toEqual([0, 3, 5, 6])
-  expect((await segmentFiles(one.disk)).filter(name => /cleaned|swap/.test(name))).toEqual([])
+  expect(linesOf(await readAll(one.log))).toEqual(['2 c=3', '3 a=4', '11 e=x', '12 f=x'])
 })
 
 test('a segment that has lost its end is not compacted, because it would then look whole', async () => {

@@ -6,8 +6,9 @@
  * - Only segments before the position of the last checkpoint are rewritten. The active segment is never
  *   rewritten.
  * - A blob log knows itself which records are garbage, and its `Collector` rewrites it in the cleaner's turn.
- * - If a log cannot be cleaned, for instance because it is damaged, the cleaner logs this once, and skips the
- *   log until it is repaired, or until the next start.
+ * - Later rounds pass over a segment in which a round has found damage. If a log cannot be cleaned even then,
+ *   the cleaner logs this once, and skips the log until it is repaired, or until the next start.
+ * - On a full disk, a compacted log does not wait for its dirty ratio, nor for the end of its active segment.
  * - The cleaner works for `SLICE_MS` milliseconds at a time, and then rests twice as long. It therefore never
  *   takes more than a third of the event loop's time.
  */
@@ -24,7 +25,7 @@ import {
   pickDirtiest,
   planCleaning,
 } from '../log/compaction/compaction.ts'
-import { CleaningStoppedError, type RewriteOptions } from '../log/compaction/segment-rewriter.ts'
+import { CleaningStoppedError, NoRoomError, type RewriteOptions } from '../log/compaction/segment-rewriter.ts'
 import type { LogEnvironment } from '../log/log-environment.ts'
 import type { PartitionLog } from '../log/partition-log.ts'
 import type { Segment } from '../log/segment.ts'
@@ -47,6 +48,8 @@ export interface CleanerOptions {
   isPaused?: () => boolean
   /** Returns true while the feature level allows only guards of version 1. */
   hasOldGuards?: () => boolean
+  /** Returns whether a log directory refuses producers for lack of space. */
+  isFull?: (root: string) => boolean
 }
 
 /** Frees the space of a log with `isIndexed`. */
@@ -63,6 +66,10 @@ export type Collect = (
   options: RewriteOptions & { floor: number },
 ) => Promise<Cleaned>
 
+/** On a full disk, an active segment with records is closed this often. */
+const URGENT_ROLL_MS = 30_000
+/** In a smaller log, the files of a new segment may take more space than compaction frees. */
+const URGENT_BYTES_MIN = 256 << 10
 const SLICE_MS = 1
 const REST_RATIO = 2
 /** A slice can seem very long, because the process was paused. Other work on the log waits for the round. */
@@ -102,6 +109,10 @@ export class Cleaner {
   /** The collectors of the logs with `isIndexed`, by the name of the log's folder. */
   readonly collectors = new Map<string, Collector>()
   readonly #uncleanable = new WeakSet<PartitionLog>()
+  /** How far the rounds have come in a log whose `cleanedTo` waits at a damaged segment. */
+  readonly #pastDamage = new WeakMap<PartitionLog, number>()
+  readonly #failedOn = new WeakSet<Segment>()
+  readonly #rolledAt = new WeakMap<PartitionLog, number>()
   readonly #firstTimestamps = new WeakMap<Segment, number>()
   #timer: Timer | undefined
   #running: Promise<boolean> | undefined
@@ -167,16 +178,21 @@ export class Cleaner {
       for (const log of [...directory.logs]) {
         if (this.#isClosed) return false
         if (log.settings.isIndexed && (await this.#collect({ log, directory }))) hasCollected = true
+        const isFull = this.#options.isFull?.(directory.root) ?? false
+        if (isFull) await this.#rollIfDue(log).catch(error => this.#report(log, directory, error))
         const plan = await this.#planFor(log, now).catch(error => this.#report(log, directory, error))
-        if (plan && isDueForCleaning(plan, log.settings)) due.push({ ...plan, log, directory })
+        if (plan && (isFull ? plan.dirtyBytes > 0 : isDueForCleaning(plan, log.settings)))
+          due.push({ ...plan, log, directory })
         await this.#pause(0)
       }
     }
     const candidate = pickDirtiest(due)
     if (!candidate) return hasCollected
     const { clock, time } = this.#options
-    return this.#try(candidate, (environment, options) =>
-      cleanLog(candidate.log, environment, {
+    return this.#try(candidate, async (environment, options) => {
+      const { log } = candidate
+      const repaired = log.damagedSegments.whenRepaired()
+      const cleaned = await cleanLog(log, environment, {
         ...options,
         plan: candidate,
         keys: new CleanerKeys(this.keyBytesMax),
@@ -184,8 +200,25 @@ export class Cleaner {
         // the error when it computes the age of a timestamp.
         nowMs: clock.wall(),
         ageOf: time.ageOf,
-      }),
-    )
+      })
+      if (repaired) {
+        this.#pastDamage.set(log, cleaned.cleanedTo)
+        void repaired.then(() => this.#pastDamage.delete(log))
+      }
+      return cleaned
+    })
+  }
+
+  /** Producers are refused, so the active segment would never end, and its tombstones never take effect. */
+  async #rollIfDue(log: PartitionLog): Promise<void> {
+    const { isCompacted, isIndexed, tier } = log.settings
+    const now = this.#options.clock.mono()
+    if (!isCompacted || isIndexed || tier || !this.#isCleanable(log) || log.replacing) return
+    if (log.active!.sizeBytes === 0 || log.committedEnd < log.endOffset) return
+    if (log.sizeBytes < URGENT_BYTES_MIN || now < (this.#rolledAt.get(log) ?? -Infinity) + URGENT_ROLL_MS)
+      return
+    this.#rolledAt.set(log, now)
+    await log.rollEarly()
   }
 
   async #collect({ log, directory }: Place): Promise<boolean> {
@@ -235,17 +268,19 @@ export class Cleaner {
       firstTimestamp: number
     }[] = []
     for (const segment of sealed) {
+      const isWhole = !log.damagedSegments.has(segment)
       segments.push({
         baseOffset: segment.baseOffset,
         bytes: segment.sizeBytes,
-        largestTimestamp: needsTimes ? now - ageOf((await segment.largestTimestamp()).timestamp) : -1,
-        firstTimestamp: needsFirstTimes ? await this.#firstTimestampOf(log, segment) : -1,
+        largestTimestamp:
+          needsTimes && isWhole ? now - ageOf((await segment.largestTimestamp()).timestamp) : -1,
+        firstTimestamp: needsFirstTimes && isWhole ? await this.#firstTimestampOf(log, segment) : -1,
       })
     }
     return planCleaning(
       {
         startOffset: log.startOffset,
-        cleanedTo: log.cleanedTo,
+        cleanedTo: this.#pastDamage.get(log) ?? log.cleanedTo,
         untouchableFrom: untouchableFrom(log),
         segments,
         settings,
@@ -322,11 +357,12 @@ export class Cleaner {
   #report(log: PartitionLog, directory: LogDirectory, error: unknown): undefined {
     const isExpected = error instanceof CleaningStoppedError || log.isClosed || this.#isClosed
     if (isExpected || directory.isOffline) return
-    const mayPass = isPassing(error)
+    const damaged = log.damagedSegments.report(error)
+    const mayPass = damaged ? !this.#failedOn.has(damaged) : isPassing(error)
+    if (damaged) this.#failedOn.add(damaged)
     if (!mayPass) {
       this.#uncleanable.add(log)
       this.counters.uncleanable++
-      log.damagedSegments.report(error)
       void log.damagedSegments.whenRepaired()?.then(() => {
         this.#uncleanable.delete(log)
         this.counters.uncleanable--
@@ -344,7 +380,7 @@ export class Cleaner {
  * cleaned in a later round.
  */
 function isPassing(error: unknown): boolean {
-  return error instanceof NoCheckpointError || hasCode(error, 'ENOSPC')
+  return error instanceof NoCheckpointError || error instanceof NoRoomError || hasCode(error, 'ENOSPC')
 }
 
 /**

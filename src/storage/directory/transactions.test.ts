@@ -3,19 +3,24 @@ import { expect, test } from 'vitest'
 import { listKafkaFiles, readKafkaFile } from '../../../test/support/kafka-log.ts'
 import {
   append,
+  cleanerOf,
   FOLDER,
+  linesOf,
   listeningLogger,
   type OneLog,
   openOneLog,
   ROOT,
   readAll,
+  rollWith,
 } from '../../../test/support/one-log.ts'
 import { readWhole, replaceFile } from '../../base/disk.ts'
 import { silentLogger } from '../../base/logger.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
+import { SeededRandom } from '../../base/random.ts'
 import { RetentionClock } from '../../base/retention-clock.ts'
 import { buildEndTransactionMarker } from '../../protocol/record-control.ts'
 import { findAborted } from '../log/aborted-index.ts'
+import { SegmentRewriter } from '../log/compaction/segment-rewriter.ts'
 import { segmentsBelowStart, setSegmentsAside } from '../log/log-start.ts'
 import { AbortedTransactions } from '../log/producers/aborted-transactions.ts'
 import { segmentName } from '../log/segment-names.ts'
@@ -259,4 +264,44 @@ test('records stay aborted if the segment with their marker is missing', async (
   expect(await abortedIn(await reopen(), 0, 5)).toEqual(ALL)
   one.disk.lose(`${FOLDER}/${segmentName(7, '.txnindex')}`)
   await expect(abortedIn(await reopen(), 0, 5)).rejects.toThrow('its segment is missing')
+})
+
+test('a transaction stays aborted if compaction passes over its batches, because they are damaged', async () => {
+  const one = await writeSome()
+  one.log.configure({ ...one.log.settings, ...COMPACTED })
+  await rollWith(one)
+  one.log.damagedSegments.add(one.log.segments[0]!)
+  await cleanerOf(one).run()
+  expect(one.log.segments).toHaveLength(3)
+  expect(await abortedIn(one)).toEqual(ALL)
+})
+
+test('a split on a full disk keeps all records and aborts, at whichever step the power is cut', async () => {
+  const one = await openOneLog()
+  for (const key of 'abc') {
+    await write(one, 1, key)
+    await append(one, [{ key, value: key.repeat(30_000) }])
+    await end(one, 1, 'ABORT')
+  }
+  await rollWith(one)
+  await one.directory.checkpoint()
+  const contentOf = async (from: OneLog) => [linesOf(await readAll(from.log)), await abortedIn(from)]
+  const before = await contentOf(one)
+  const { totalBytes, availableBytes } = await one.disk.space(ROOT)
+  one.disk.quotaBytes = totalBytes - availableBytes + 70_000
+  const crashes: MemoryDisk[] = []
+  one.disk.beforeChange = ({ number }) =>
+    void crashes.push(one.disk.afterCrash({ random: new SeededRandom(number) }))
+  const options = { pause: () => undefined, isStopped: () => false }
+  const pieces = await new SegmentRewriter(one.log, one.directory.environment, options).split(
+    one.log.segments[0]!,
+  )
+  one.disk.beforeChange = undefined
+  expect(pieces.map(({ baseOffset }) => baseOffset)).toEqual([0, 4, 7])
+  expect(await contentOf(one)).toEqual(before)
+  for (const disk of crashes) {
+    const again = await openOneLog({}, { disk })
+    expect(await contentOf(again)).toEqual(before)
+    expect(again.log.sizeBytes).toBe(one.log.sizeBytes)
+  }
 })

@@ -49,12 +49,16 @@ export class DamagedSegments {
     this.#environment.onDamage?.(this.#log.identity, segment.baseOffset)
   }
 
-  /** Adds a segment if the error of a read proves damage. Without `segment`, the error must name its file. */
-  report(error: unknown, segment?: Segment): void {
-    if (!isDamage(error)) return
+  /**
+   * Adds a segment if the error of a read proves damage. Without `segment`, the error must name its file.
+   * Returns the segment.
+   */
+  report(error: unknown, segment?: Segment): Segment | undefined {
+    if (!isDamage(error)) return undefined
     const file = error instanceof CorruptionError ? error.file : (error as NodeJS.ErrnoException).path
     const damaged = segment ?? this.#log.segments.find(({ path }) => path === file)
     if (damaged) this.add(damaged)
+    return damaged
   }
 
   /** Called when a segment is whole again, or no longer belongs to the log. */

@@ -711,15 +711,19 @@ export class PartitionLog implements ReadableLog, RestartedLog, TruncatedLog, Wr
   }
 
   /**
-   * Replaces adjacent segments with one that has the same records, or fewer. `swap` replaces their files. If
-   * this fails, the directory goes offline, and the next start repairs the folder.
+   * Replaces adjacent segments with others that have the same records, or fewer. `swap` replaces their files.
+   * If this fails, the directory goes offline, and the next start repairs the folder.
    */
-  replaceSegments(old: readonly Segment[], replacement: Segment, swap: () => Promise<void>): Promise<void> {
+  replaceSegments(
+    old: readonly Segment[],
+    next: readonly Segment[],
+    swap: () => Promise<void>,
+  ): Promise<void> {
     return this.whileReplacing(async () => {
       await Promise.all(old.map(segment => segment.retire()))
       await swap()
       this.#writer.tail.dropBelow(old.at(-1)!.endOffset!)
-      this.#segments.splice(this.#segments.indexOf(old[0]!), old.length, replacement)
+      this.#segments.splice(this.#segments.indexOf(old[0]!), old.length, ...next)
       this.replacements++
     })
   }

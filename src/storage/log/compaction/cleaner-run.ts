@@ -7,6 +7,9 @@
  * files in the meantime, because the caller runs the round inside `log.takeTurn`. The round yields to the
  * event loop every few milliseconds.
  *
+ * A damaged segment stays as it is. It may have any key and any transaction, so all later tombstones and
+ * markers stay too. The log's `cleanedTo` does not pass it, so its keys are read when it is repaired.
+ *
  * If the log is closed, or a truncation waits for it, the round stops. Segments that were already replaced
  * stay compacted, and the others are unchanged.
  */
@@ -74,25 +77,49 @@ class CleaningRound {
 
   async run(): Promise<Cleaned> {
     const { plan, keys } = this.#options
-    const { settings } = this.#log
+    const { damagedSegments } = this.#log
     const segments = this.#log.segments.filter(({ baseOffset }) => baseOffset < plan.dirtyTo)
     const first = segments[0]?.baseOffset ?? 0
     if (first < plan.dirtyTo) this.#aborted = await findAborted(this.#log, first, plan.dirtyTo)
-    const isComplete = await this.#readKeys(segments)
+    const whole = segments.filter(segment => !damagedSegments.has(segment))
+    const settledEnd = this.#settledEnd(segments)
+    const isComplete = await this.#readKeys(whole)
     const cleanedTo = isComplete ? plan.dirtyTo : keys.latestOffset + 1
-    const touched = segments.filter(({ baseOffset }) => baseOffset < cleanedTo)
+    const touched = whole.filter(({ baseOffset }) => baseOffset < cleanedTo)
     const result: Cleaned = { cleanedTo, bytesBefore: 0, bytesAfter: 0 }
     const transactions = new CleanerTransactions(this.#aborted)
-    for (const group of groupSegments(touched, settings)) {
-      const bytes = group.reduce((sum, segment) => sum + segment.sizeBytes, 0)
-      result.bytesBefore += bytes
-      const rules = this.#rules(transactions)
-      const keep = (buffer: Buffer, at: number) => cleanBatch(buffer, at, rules)
-      const cleaned = await this.#rewriter.rewrite(group, keep, () => transactions.takeAborted())
+    let end = first
+    for await (const group of this.#groupsOf(touched)) {
+      if (group[0]!.baseOffset > end) transactions.skipTo(group[0]!.baseOffset)
+      result.bytesBefore += group.reduce((sum, segment) => sum + segment.sizeBytes, 0)
+      const rules = this.#rules(transactions, Math.min(this.#options.floor, settledEnd))
+      const cleaned = await this.#rewriter.rewrite(group, {
+        keep: (buffer, at) => cleanBatch(buffer, at, rules),
+        takeAborted: () => transactions.takeAborted(),
+      })
       result.bytesAfter += cleaned.sizeBytes
+      end = cleaned.endOffset!
     }
-    this.#log.markCleaned(cleanedTo)
+    this.#log.markCleaned(Math.max(this.#log.cleanedTo, Math.min(cleanedTo, settledEnd)))
     return result
+  }
+
+  /** Returns the offset below which neither this round nor an earlier one passes over a segment. */
+  #settledEnd(segments: readonly Segment[]): number {
+    const { cleanedTo, startOffset, damagedSegments } = this.#log
+    const hasSkipped = this.#options.plan.dirtyFrom > Math.max(cleanedTo, startOffset)
+    const damaged = segments.find(segment => damagedSegments.has(segment))
+    return Math.min(hasSkipped ? cleanedTo : Infinity, damaged?.baseOffset ?? Infinity)
+  }
+
+  /** Yields groups for whose rewrite the disk has room. */
+  async *#groupsOf(segments: readonly Segment[]): AsyncGenerator<Segment[]> {
+    const { settings } = this.#log
+    const segmentBytes = Math.min(settings.segmentBytes, await this.#rewriter.room())
+    for (const group of groupSegments(segments, { ...settings, segmentBytes })) {
+      if (group.length > 1) yield group
+      else for (const piece of await this.#rewriter.split(group[0]!)) yield [piece]
+    }
   }
 
   /**
@@ -112,8 +139,8 @@ class CleaningRound {
     return true
   }
 
-  #rules(transactions: CleanerTransactions): CleaningRules {
-    const { keys, nowMs, ageOf, floor } = this.#options
+  #rules(transactions: CleanerTransactions, floor: number): CleaningRules {
+    const { keys, nowMs, ageOf } = this.#options
     const { committedEnd, settings, cleanedTo: markersTo } = this.#log
     const entries = this.#log.producers.entriesAt(committedEnd)
     const producers = new Map(entries.map(entry => [entry.producerId, entry]))

@@ -16,16 +16,27 @@
  * Compaction may have removed all records of the last old segments. The new content then ends before these
  * segments, and step 3 does not remove them. The caller removes them after step 3. If a crash prevents this,
  * the next round of compaction processes them again.
+ *
+ * A split takes the same steps. X is then a new segment with the last batches of its predecessor. The new
+ * indexes and the new guard of the predecessor are staged with X, and step 3 cuts it to the size in that
+ * guard. Kafka cannot finish a split.
  */
-import { CorruptionError, type Disk } from '../../../base/disk.ts'
-import { BATCH_HEADER_BYTES, batchBytesOf, lastOffsetOf, magicOf } from '../../../protocol/record-batch.ts'
+import { CorruptionError, type Disk, readWhole } from '../../../base/disk.ts'
+import {
+  BATCH_HEADER_BYTES,
+  baseOffsetOf,
+  batchBytesOf,
+  lastOffsetOf,
+  magicOf,
+} from '../../../protocol/record-batch.ts'
+import { Guard } from '../guard.ts'
 import { parseSegmentName, type SegmentName, segmentName } from '../segment-names.ts'
 
 /** Renames the new files to `.swap`. This is step 2 of the replacement. */
 export async function commitSwap(disk: Disk, folder: string, baseOffset: number): Promise<void> {
   const cleaned = await listStage(disk, folder, '.cleaned')
-  for (const { suffix } of cleaned) {
-    if (suffix !== '.log') await renameStage(disk, folder, baseOffset, suffix)
+  for (const file of cleaned) {
+    if (file.suffix !== '.log') await renameStage(disk, folder, file.baseOffset, file.suffix)
   }
   await disk.syncDirectory(folder) // otherwise a crash could leave the new log with the old indexes
   await renameStage(disk, folder, baseOffset, '.log')
@@ -48,15 +59,35 @@ export async function finishSwap(
     if (parsed.baseOffset > baseOffset && parsed.baseOffset < endOffset)
       await disk.remove(`${folder}/${name}`)
   }
-  for (const { suffix } of await listStage(disk, folder, '.swap')) {
-    if (suffix === '.log') continue
-    const name = segmentName(baseOffset, suffix)
+  for (const file of await listStage(disk, folder, '.swap')) {
+    if (file.suffix === '.log' || file.baseOffset > baseOffset) continue
+    if (file.suffix === '.guard' && file.baseOffset < baseOffset)
+      await cutPredecessor(disk, folder, file.baseOffset, baseOffset)
+    const name = segmentName(file.baseOffset, file.suffix)
     await disk.rename(`${folder}/${name}.swap`, `${folder}/${name}`)
   }
   await disk.syncDirectory(folder)
   const log = segmentName(baseOffset, '.log')
   await disk.rename(`${folder}/${log}.swap`, `${folder}/${log}`)
   await disk.syncDirectory(folder)
+}
+
+/** Removes the batches that a split has copied to the segment at `endOffset`. */
+async function cutPredecessor(disk: Disk, folder: string, baseOffset: number, endOffset: number) {
+  const guardPath = `${folder}/${segmentName(baseOffset, '.guard', '.swap')}`
+  const { segmentBytes } = Guard.parse(await readWhole(disk, guardPath), guardPath)
+  const file = await disk.open(`${folder}/${segmentName(baseOffset, '.log')}`, { mode: 'write' })
+  try {
+    const header = Buffer.alloc(BATCH_HEADER_BYTES)
+    if ((await file.read(segmentBytes, header)) > 0) {
+      if (baseOffsetOf(header, 0) !== endOffset)
+        throw new CorruptionError(file.path, segmentBytes, `offset ${endOffset} does not begin here`)
+      await file.truncate(segmentBytes)
+    }
+    await file.sync()
+  } finally {
+    await file.close()
+  }
 }
 
 /**
@@ -80,7 +111,7 @@ export async function recoverSwaps(disk: Disk, folder: string): Promise<void> {
     if (stage === '.swap' && suffix === '.log' && baseOffset < firstCleaned) committed.add(baseOffset)
   }
   for (const { baseOffset, suffix, stage } of staged) {
-    if (stage === '.swap' && committed.has(baseOffset)) continue
+    if (stage === '.swap' && baseOffset <= Math.max(...committed)) continue
     await disk.remove(`${folder}/${segmentName(baseOffset, suffix, stage)}`)
   }
   await disk.syncDirectory(folder)

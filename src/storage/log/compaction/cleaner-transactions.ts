@@ -38,6 +38,14 @@ export class CleanerTransactions {
     return next !== undefined && next.firstOffset <= offset
   }
 
+  /** Passes over the batches before an offset. A transaction that is open there may have some of them. */
+  skipTo(offset: number): void {
+    for (const producerId of this.#aborted.keys()) {
+      const next = this.#nextAborted(producerId, offset)
+      if (next && next.firstOffset < offset) this.#withBatches.add(producerId)
+    }
+  }
+
   /** Reads a marker. Returns true if its transaction has batches. */
   readMarker(marker: Buffer): boolean {
     const producerId = producerIdOf(marker, 0)

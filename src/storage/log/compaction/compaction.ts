@@ -119,6 +119,7 @@ export function groupSegments<Segment extends GroupableSegment>(
     const group = groups.at(-1)
     const fits =
       group !== undefined &&
+      group.at(-1)!.endOffset === segment.baseOffset &&
       bytes + segment.sizeBytes <= segmentBytes &&
       indexBytes + segment.indexBytes <= indexBytesMax &&
       (segment.endOffset ?? segment.baseOffset) - group[0]!.baseOffset <= RELATIVE_OFFSET_MAX

@@ -1,6 +1,9 @@
 /**
  * Rewrites segments without some of their records, and swaps the result in. The caller decides what stays:
- * `cleaner-run` by Kafka's rules, and `garbage-run` by an index.
+ * `cleaner-run` by Kafka's rules, and `garbage-collector` by an index.
+ *
+ * A rewrite needs room for its result before it frees anything. On a full disk, the caller therefore splits a
+ * large segment first. A split needs room for one piece only, because it cuts each piece off the file's end.
  *
  * Invariants:
  * - Every batch is checked before it is copied, and keeps its offsets.
@@ -9,12 +12,15 @@
 import { CorruptionError, type File, removeIfExists } from '../../../base/disk.ts'
 import { baseOffsetOf, batchBytesOf, lastOffsetOf } from '../../../protocol/record-batch.ts'
 import { findDamage } from '../../../protocol/record-batch-check.ts'
+import type { SegmentTimes } from '../../journal/flight.ts'
+import { findAborted } from '../aborted-index.ts'
 import { GuardBuilder } from '../guard.ts'
 import type { LogEnvironment } from '../log-environment.ts'
 import type { PartitionLog } from '../partition-log.ts'
 import { type AbortedTransaction, AbortedTransactions } from '../producers/aborted-transactions.ts'
 import { Segment } from '../segment.ts'
 import { SEGMENT_SUFFIXES, segmentName } from '../segment-names.ts'
+import type { Boundary } from '../segment-verification.ts'
 import { findWrongEpoch, type WalkedBatch } from '../segment-walk.ts'
 import { commitSwap, finishSwap } from './cleaner-swap.ts'
 
@@ -38,7 +44,32 @@ export class CleaningStoppedError extends Error {
   override name = 'CleaningStoppedError'
 }
 
+/** Thrown if the result of a rewrite would take too much of the disk. The log is unchanged. */
+export class NoRoomError extends Error {
+  override name = 'NoRoomError'
+}
+
+type Batches = AsyncIterable<Pick<WalkedBatch, 'buffer' | 'at'>>
+
+export interface Rewrite {
+  readonly keep: KeepBatch
+  /** Returns the aborted transactions of the batches that were kept. */
+  readonly takeAborted?: () => readonly AbortedTransaction[]
+  /** The checked batches that `keep` gets. Default: all batches of the segments. */
+  readonly batches?: Batches
+  readonly bytesMax?: number
+}
+
+/** A place at which a segment is split, with the guard and the timestamps of the batches before it. */
+interface Cut extends Boundary {
+  readonly guard: Buffer
+  readonly times: SegmentTimes
+}
+
 const WRITE_BYTES = 1 << 20
+/** Each piece of a split costs four files and a dozen syncs. */
+const PIECE_BYTES_MIN = 32 << 10
+const PIECES_MAX = 1_000
 
 export class SegmentRewriter {
   readonly #log: PartitionLog
@@ -51,25 +82,25 @@ export class SegmentRewriter {
     this.#options = options
   }
 
-  /**
-   * Replaces adjacent segments with one, and returns it. `takeAborted` returns the aborted transactions of
-   * the batches that were kept.
-   */
-  async rewrite(
-    group: readonly Segment[],
-    keep: KeepBatch,
-    takeAborted: () => readonly AbortedTransaction[] = () => [],
-  ): Promise<Segment> {
+  /** Returns how many bytes a rewrite may take now. The other half of the free space is left to appends. */
+  async room(): Promise<number> {
+    const { disk, root } = this.#environment
+    const space = await disk.space(root).catch(() => undefined)
+    return (space?.availableBytes ?? Infinity) / 2
+  }
+
+  /** Replaces adjacent segments with one, and returns it. */
+  async rewrite(group: readonly Segment[], rewrite: Rewrite): Promise<Segment> {
     const { disk } = this.#environment
     const { path } = this.#log
     const first = group[0]!
     const cleaned = Segment.create(this.#environment, path, first.baseOffset)
     try {
-      const endOffset = await this.#writeCleaned(group, cleaned, keep)
-      const aborted = takeAborted()
+      const endOffset = await this.#writeCleaned(group, cleaned, rewrite)
+      const aborted = rewrite.takeAborted?.() ?? []
       await this.#writeAborted(group, cleaned, aborted)
       await commitSwap(disk, path, first.baseOffset)
-      await this.#replace(group, cleaned, endOffset, aborted)
+      await this.#replace(group, [cleaned], endOffset, aborted)
       return cleaned
     } catch (error) {
       if (!this.#log.damage) await this.#removeCleaned(first)
@@ -78,20 +109,71 @@ export class SegmentRewriter {
   }
 
   /**
+   * Splits a segment into pieces for whose rewrite there is room, and returns them. Returns the segment
+   * itself if it is small enough, or if there is no room even for a piece.
+   */
+  async split(segment: Segment): Promise<Segment[]> {
+    const room = await this.room()
+    const pieceBytes = Math.max(room / 2, PIECE_BYTES_MIN, segment.sizeBytes / PIECES_MAX)
+    if (segment.sizeBytes <= room || pieceBytes > room || this.#options.hasOldGuards) return [segment]
+    const guard = new GuardBuilder(segment.baseOffset)
+    const indexes = Segment.create(this.#environment, this.#log.path, segment.baseOffset)
+    const cuts: Cut[] = []
+    for await (const { buffer, at, position } of this.batchesOf(segment)) {
+      const [offset, bytes] = [baseOffsetOf(buffer, at), batchBytesOf(buffer, at)]
+      if (position > 0 && position + bytes - (cuts.at(-1)?.position ?? 0) > pieceBytes)
+        cuts.push({ position, offset, guard: guard.format(offset), times: indexes.times })
+      guard.add(buffer.subarray(at, at + bytes))
+      indexes.note(buffer, at, position, this.#log.settings.indexIntervalBytes)
+    }
+    const pieces = [segment]
+    for (const cut of cuts.reverse()) pieces.splice(0, 1, ...(await this.#cutOff(pieces[0]!, cut, indexes)))
+    return pieces
+  }
+
+  /** Moves the batches after a cut to a new segment. Returns both parts. */
+  async #cutOff(segment: Segment, cut: Cut, indexes: Segment): Promise<Segment[]> {
+    const { path } = this.#log
+    const head = new Segment(this.#environment, path, segment.baseOffset)
+    head.sizeBytes = cut.position
+    head.endOffset = cut.offset
+    const tail = Segment.create(this.#environment, path, cut.offset)
+    const aborted = await findAborted(this.#log, segment.baseOffset, segment.endOffset!)
+    try {
+      const endOffset = await this.#writeCleaned([segment], tail, {
+        batches: this.batchesOf(segment, cut),
+        keep: (buffer, at) => buffer.subarray(at, at + batchBytesOf(buffer, at)),
+      })
+      indexes.truncate(cut.offset, cut.position, cut.times)
+      await indexes.writeIndexes({ final: true, stage: '.cleaned' })
+      await this.#writeSynced(`${head.file('.guard')}.cleaned`, cut.guard)
+      for (const part of [head, tail]) await this.#writeAborted([segment], part, aborted)
+      await commitSwap(this.#environment.disk, path, tail.baseOffset)
+      await this.#replace([segment], [head, tail], endOffset, aborted)
+      return [head, tail]
+    } catch (error) {
+      if (!this.#log.damage) for (const part of [tail, head]) await this.#removeCleaned(part)
+      throw error
+    }
+  }
+
+  /**
    * Writes and syncs the files of the compacted segment, whose names end with `.cleaned`. Returns the first
    * offset after the last batch that was written.
    */
-  async #writeCleaned(group: readonly Segment[], cleaned: Segment, keep: KeepBatch): Promise<number> {
+  async #writeCleaned(group: readonly Segment[], cleaned: Segment, rewrite: Rewrite): Promise<number> {
+    const { keep, batches, bytesMax = Infinity } = rewrite
     const { disk } = this.#environment
     const guard = new GuardBuilder(cleaned.baseOffset)
     let endOffset = cleaned.baseOffset + 1
     const file = await disk.open(`${cleaned.path}.cleaned`, { mode: 'replace' })
     try {
       const writer = new CleanedWriter(file, guard)
-      for (const segment of group) {
-        for await (const { buffer, at } of this.batchesOf(segment)) {
+      for (const source of batches ? [batches] : group.map(segment => this.batchesOf(segment))) {
+        for await (const { buffer, at } of source) {
           const kept = await keep(buffer, at)
           if (!kept) continue
+          if (writer.end + kept.length > bytesMax) throw new NoRoomError(cleaned.path)
           cleaned.note(kept, 0, writer.end, this.#log.settings.indexIntervalBytes)
           endOffset = lastOffsetOf(kept, 0) + 1
           await writer.add(kept)
@@ -120,29 +202,32 @@ export class SegmentRewriter {
   ): Promise<void> {
     if (!this.#log.aborted.hasAny(group)) return
     const index = new AbortedTransactions()
-    for (const transaction of transactions) index.append(transaction)
+    for (const transaction of endingIn(cleaned, transactions)) index.append(transaction)
     await this.#writeSynced(`${cleaned.file('.txnindex')}.cleaned`, index.format())
   }
 
-  /** Replaces the old segments with the compacted one, in memory and on the disk. */
+  /** Replaces the old segments with the new ones, in memory and on the disk. */
   async #replace(
     group: readonly Segment[],
-    cleaned: Segment,
+    next: readonly Segment[],
     endOffset: number,
     aborted: readonly AbortedTransaction[],
   ): Promise<void> {
     const { disk, handles } = this.#environment
     const { path } = this.#log
-    await this.#log.replaceSegments(group, cleaned, async () => {
-      await finishSwap(disk, path, cleaned.baseOffset, endOffset)
+    await this.#log.replaceSegments(group, next, async () => {
+      await finishSwap(disk, path, next.at(-1)!.baseOffset, endOffset)
       for (const segment of group.slice(1)) {
         for (const suffix of SEGMENT_SUFFIXES) await removeIfExists(disk, segment.file(suffix))
       }
-      if (aborted.length === 0 && this.#log.aborted.hasAny(group))
-        await removeIfExists(disk, cleaned.file('.txnindex'))
+      for (const segment of next) {
+        if (endingIn(segment, aborted).length === 0 && this.#log.aborted.hasAny(group))
+          await removeIfExists(disk, segment.file('.txnindex'))
+        await handles.close(segment.path)
+      }
       if (group.length > 1) await disk.syncDirectory(path)
-      await handles.close(cleaned.path)
-      this.#log.aborted.replace(group, cleaned.baseOffset, aborted)
+      for (const [index, segment] of next.entries())
+        this.#log.aborted.replace(index === 0 ? group : [], segment.baseOffset, endingIn(segment, aborted))
     })
   }
 
@@ -178,12 +263,11 @@ export class SegmentRewriter {
    * Yields the batches of a segment, and throws if one is damaged. Without this check, compaction would write
    * wrong records, offsets or epochs to a new segment with valid checksums.
    */
-  async *batchesOf(segment: Segment): AsyncGenerator<WalkedBatch> {
+  async *batchesOf(segment: Segment, from?: Boundary): AsyncGenerator<WalkedBatch> {
     const hasGuard = await segment.mayHaveGaps()
-    let next = segment.baseOffset
-    for await (const batch of segment.batches()) {
-      if (this.#log.isClosed || this.#log.isTruncating || this.#options.isStopped())
-        throw new CleaningStoppedError('the log is closed, or must be truncated')
+    let next = from?.offset ?? segment.baseOffset
+    for await (const batch of segment.batches(from?.position)) {
+      this.#requireRunning()
       const { buffer, at, position } = batch
       const reason =
         findDamage(buffer, at, buffer.length) ?? (hasGuard ? undefined : this.#findBreak(batch, next))
@@ -197,12 +281,42 @@ export class SegmentRewriter {
       throw new CorruptionError(segment.path, segment.sizeBytes, `offset ${end} is missing`)
   }
 
+  /**
+   * Yields the batches that have these ascending offsets. It finds them as a reader does, so damage in other
+   * batches does not matter.
+   */
+  async *batchesAt(offsets: Iterable<number>): Batches {
+    let next = 0
+    for (const offset of offsets) {
+      if (offset < next) continue
+      this.#requireRunning()
+      const { parts, refs, nextOffset } = await this.#log.read(offset, 1, this.#log.committedEnd, true)
+      const buffer = Buffer.concat(parts)
+      for (const ref of refs) ref.release()
+      if (buffer.length === 0 || baseOffsetOf(buffer, 0) > offset)
+        throw new CorruptionError(this.#log.path, 0, `offset ${offset} is missing`)
+      next = nextOffset
+      yield { buffer, at: 0 }
+      await this.#options.pause(buffer.length)
+    }
+  }
+
+  #requireRunning(): void {
+    if (this.#log.isClosed || this.#log.isTruncating || this.#options.isStopped())
+      throw new CleaningStoppedError('the log is closed, or must be truncated')
+  }
+
   /** Checks the fields of a batch that its checksum does not cover. */
   #findBreak(batch: WalkedBatch, next: number): string | undefined {
     const baseOffset = baseOffsetOf(batch.buffer, batch.at)
     if (baseOffset !== next) return `offset ${baseOffset} instead of ${next}`
     return findWrongEpoch(batch, offset => this.#log.epochs.epochAt(offset))
   }
+}
+
+/** Returns the transactions whose markers are in a segment. */
+function endingIn({ baseOffset, endOffset }: Segment, transactions: readonly AbortedTransaction[]) {
+  return transactions.filter(({ lastOffset }) => lastOffset >= baseOffset && lastOffset < endOffset!)
 }
 
 /** Collects the batches that are kept, and writes them in large pieces. */
