@@ -84,13 +84,18 @@ export function isDamage(error: unknown): boolean {
  */
 type Operations<Source> = Readonly<Record<string, (source: Source, input: never) => Promise<unknown>>>
 
-/** The rules of one kind of blob log. Commands and queries use nothing but their arguments. */
+/**
+ * The rules of one kind of blob log. Commands and queries use nothing but their arguments. The keys that begin
+ * with a zero byte belong to the blob log itself.
+ */
 export interface BlobMachine {
   /** Returns whether the value of a key is data. The index has only the position of such a value. */
   isData(key: Buffer): boolean
   readonly commands: Operations<Transaction>
-  /** The commands that may be sent again if nobody knows whether they have run. */
+  /** The commands that may run twice. They need no receipt. */
   readonly idempotent: ReadonlySet<string>
+  /** The commands that their caller fences and repeats if their outcome is unknown. They need none either. */
+  readonly fenced?: ReadonlySet<string>
   readonly queries: Operations<View>
   /** The queries that collect hundreds of entries. A broker runs only a few of them at a time. */
   readonly listings?: ReadonlySet<string>
@@ -113,7 +118,8 @@ export interface BlobReader<Machine extends BlobMachine> {
 
 /**
  * A blob log as any broker can use it, also one without a replica. While there is no leader, its methods try
- * for five seconds. They reject with a `Refusal`, or with one of these `KafkaError`s:
+ * for five seconds, or for twenty to learn the outcome of a command. They reject with a `Refusal`, or with one
+ * of these `KafkaError`s:
  *
  *     LEADER_NOT_AVAILABLE, NOT_ENOUGH_REPLICAS   nothing was done
  *     KAFKA_STORAGE_ERROR                         the disk is full, or has failed

@@ -17,10 +17,11 @@ import type { Replay } from '../cluster/partitions/replicated-log.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import type { PartitionState } from '../storage/state/partition-state.ts'
 import { BlobIndex, type IndexView } from './blob-index.ts'
-import type { BlobMachine, BlobUsage, View } from './blob-log.ts'
+import type { BlobMachine, BlobUsage, Transaction, View } from './blob-log.ts'
 import { CommandRunner, type Room } from './command-runner.ts'
 import { GarbageCollector, type GarbageCollectorOptions } from './garbage-collector.ts'
 import { OpenViews } from './open-views.ts'
+import { forgetReceipts, type Ticket } from './receipts.ts'
 
 export interface BlobReplicaOptions extends Pick<GarbageCollectorOptions, 'cleaner'> {
   readonly log: PartitionReplicatedLog
@@ -57,7 +58,7 @@ export class BlobReplica {
     const { log, machine, clock } = options
     const parts = { ...options, partition: log.partition, index }
     this.index = index
-    this.#machine = machine
+    this.#machine = { ...machine, commands: { ...machine.commands, forgetReceipts } }
     this.#log = log
     this.#runListing = options.runListing
     this.#views = new OpenViews(clock)
@@ -87,8 +88,11 @@ export class BlobReplica {
   }
 
   /** Runs a command. Rejects with NOT_COORDINATOR only if it has changed nothing. */
-  write(name: string, input: unknown): Promise<unknown> {
-    return this.#runner.run(transaction => find(this.#machine.commands, name)(transaction, input as never))
+  write(name: string, input: unknown, ticket?: Ticket): Promise<unknown> {
+    const command = (transaction: Transaction) => {
+      return find(this.#machine.commands, name)(transaction, input as never)
+    }
+    return this.#runner.run(command, ticket)
   }
 
   /** Opens a view with all writes that have ended before, on any broker. */

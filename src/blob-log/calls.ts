@@ -6,10 +6,11 @@
 import { packJson, unpackJson } from '../base/json/json-frame.ts'
 import { errorName, KafkaError } from '../protocol/errors.ts'
 import { Refusal } from './blob-log.ts'
+import type { Ticket } from './receipts.ts'
 
 /** `reader` is a random id that the caller has chosen. A query without one gets a view of its own. */
 export type BlobRequest =
-  | { readonly type: 'write'; readonly name: string }
+  | { readonly type: 'write'; readonly name: string; readonly ticket?: Ticket | undefined }
   | { readonly type: 'read'; readonly name: string; readonly reader?: string }
   | { readonly type: 'open' | 'close'; readonly reader: string }
   | { readonly type: 'usage' | 'free' }

@@ -23,6 +23,7 @@ import { buildBatch } from '../protocol/record.ts'
 import type { KeyRange } from '../storage/engine.ts'
 import type { BlobIndex } from './blob-index.ts'
 import { type BlobEntry, type BlobMachine, Refusal, type Transaction, type View } from './blob-log.ts'
+import { decideOnce, type Ticket } from './receipts.ts'
 
 /** Commands wait while the records that are not applied yet have this size, or are this many. */
 const UNAPPLIED_BYTES_MAX = 8 << 20
@@ -60,7 +61,7 @@ const IN_LOG = Buffer.alloc(0)
 type Records = Map<string, KeyedRecord>
 
 /** A command is late when its caller has been told of a timeout. */
-type Attempt = { readonly isLate: boolean }
+type Attempt = { readonly isLate: boolean; readonly ticket: Ticket | undefined }
 
 export class CommandRunner {
   /** Notified with the key of each value that a command has put, when it is committed. */
@@ -80,9 +81,9 @@ export class CommandRunner {
     this.#options = options
   }
 
-  /** Runs a command. Rejects with NOT_COORDINATOR only if it has changed nothing. */
-  run<Output>(command: (transaction: Transaction) => Promise<Output>): Promise<Output> {
-    const attempt = { isLate: false }
+  /** Runs a command, once for each ticket. Rejects with NOT_COORDINATOR only if it has changed nothing. */
+  run<Output>(command: (transaction: Transaction) => Promise<Output>, ticket?: Ticket): Promise<Output> {
+    const attempt = { isLate: false, ticket }
     const abandon = () => {
       attempt.isLate = true
       return timedOut()
@@ -121,11 +122,14 @@ export class CommandRunner {
     const tenure = { term, ms: Math.round(clock.mono() - this.#termBeganMs) }
     const moment = { nowMs: clock.wall(), offset: end, tenure, ageOf: this.#ageOf }
     const transaction = new WriteSet(index.current, this.#unapplied, () => this.#reach(end), room, moment)
-    const outcome = await command(transaction).catch(error => {
-      if (!(error instanceof Refusal)) throw error
-      transaction.discard()
-      return error
-    })
+    const decide = () =>
+      command(transaction).catch(error => {
+        if (!(error instanceof Refusal)) throw error
+        transaction.discard()
+        return error
+      })
+    const { ticket } = attempt
+    const outcome = (await (ticket ? decideOnce(transaction, ticket, decide) : decide())) as Output | Refusal
     // The caller has got an error by now, and may have put other bytes into the buffer of `data`.
     if (attempt.isLate) throw timedOut()
     const { records } = transaction
@@ -234,6 +238,10 @@ class WriteSet implements Transaction {
     this.ageOf = ageOf
     this.offset = offset
     this.tenure = tenure
+  }
+
+  get hasChanges(): boolean {
+    return this.records.size > 0
   }
 
   get hasRoom(): boolean {

@@ -29,7 +29,7 @@ export const exportMutants: readonly Mutant[] = [
   {
     breaks: 'the answer to a call of NFS is stored in another batch than its changes',
     file: 'src/blob-log/blob-replica.ts',
-    text: 'return this.#runner.run(transaction => find(this.#machine.commands, name)(transaction, input as never))',
+    text: 'return this.#runner.run(command, ticket)',
     instead: `const answers = []
     const changed = this.#runner.run(transaction => {
       const put = transaction.put.bind(transaction)

@@ -13,7 +13,7 @@ import { readContent } from '../../src/services/objects/store/blob-reader.ts'
 import { BlobWriter } from '../../src/services/objects/store/blob-writer.ts'
 import { createBucket, deleteBucket } from '../../src/services/objects/store/buckets.ts'
 import type { ServiceHost } from '../../src/services/service.ts'
-import { blobPartitionOf, recordsOf } from '../support/blob-replicas.ts'
+import { blobPartitionOf, blobReplicaOf, recordsOf } from '../support/blob-replicas.ts'
 import { SLICE_STEP } from '../support/effort.ts'
 import { playS3 } from '../support/s3-scene.ts'
 import { SimulatedCluster } from '../support/simulated-cluster.ts'
@@ -122,6 +122,13 @@ class Scene {
     disk.quotaBytes = totalBytes - availableBytes + bytes
   }
 
+  async outliveReceipts(): Promise<void> {
+    for (const _ of [1, 2]) {
+      this.cluster.simulation.schedule.skip(300_000)
+      await this.cluster.pause(3_000)
+    }
+  }
+
   async restartWithoutIndex(nodeId: number): Promise<void> {
     this.cluster.hosts.get(nodeId)!.loseFolder('/data/engine-blobs')
     await this.cluster.start(nodeId)
@@ -212,6 +219,7 @@ test('tombstones stay until an absent follower has them, and go then', () =>
     await scene.cluster.pause(20_000)
     await scene.cluster.start(absent)
     await scene.cluster.pause(2_000)
+    await scene.outliveReceipts()
     await scene.churn(bucket) // only an append tells a follower what all replicas have
     for (const nodeId of scene.cluster.nodes) await scene.shrinks(nodeId, 5_000)
     expect((await recordsOf(scene.broker(absent), TOPIC)).filter(line => line[0] !== 's')).toEqual([])
@@ -350,6 +358,39 @@ test('a PUT goes on when the leader loses its power', () =>
     }
     await scene.put(bucket, 'a', parts())
     expect(await scene.get(bucket, 'a')).toBe(4 * MIB)
+  }))
+
+test('of two equal conditional PUTs, exactly one succeeds, although the leader dies before it answers', () =>
+  playS3(
+    async (s3, { cluster }) => {
+      await s3('PUT /locks')
+      const leader = cluster.leadersOf('__bucket.locks', 1)[0]!
+      const { replica } = await blobReplicaOf(cluster.brokers.get(leader)!, '__bucket.locks')
+      replica.onPut.subscribe(() => cluster.hosts.get(leader)!.cutPower())
+      const put = (nodeId: number) =>
+        s3('PUT /locks/a', { nodeId, body: 'x', headers: { 'if-none-match': '*' } })
+      const answers = await Promise.all(cluster.nodes.filter(nodeId => nodeId !== leader).map(put))
+      expect(answers.map(({ status }) => status).sort()).toEqual([200, 412])
+    },
+    { brokers: 3 },
+  ))
+
+test('a late copy of a command changes nothing, and its receipt goes after some minutes', () =>
+  Scene.play(3, async scene => {
+    const bucket = await scene.bucket(scene.followers[0])
+    const { replica } = await blobReplicaOf(scene.broker(scene.leader), TOPIC)
+    const stalled = vi.spyOn(replica, 'write').mockReturnValueOnce(new Promise(() => {}))
+    await bucket.write('deleteObject', { key: 'a', cause })
+    await scene.put(await scene.bucket(), 'a', 1)
+    await replica.write(...stalled.mock.calls[0]!)
+    await scene.put(bucket, 'b', 1)
+    expect(await outcomeOf(replica.write(...stalled.mock.calls[0]!))).toBe('REQUEST_TIMED_OUT')
+    expect(await scene.get(bucket, 'a')).toBe(1)
+
+    const receipts = () => replica.index.current.scan({ from: Buffer.of(0), to: Buffer.of(1) }, 9)
+    expect(await receipts()).not.toEqual([])
+    await scene.outliveReceipts()
+    expect(await receipts()).toEqual([])
   }))
 
 test('either DeleteBucket or a PUT beside it succeeds', () =>

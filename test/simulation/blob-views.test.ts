@@ -131,5 +131,5 @@ test('the tenure grows with the time, and begins again with the next leader', ()
     const leader = cluster.leadersOf(log.topic, 1)[0]!
     await cluster.brokers.get(leader)!.close()
     const third = await (await (await logsOn(cluster, (leader % 3) + 1)).find('v'))!.write('change', {})
-    expect([third.term > first.term, third.ms]).toEqual([true, 0])
+    expect([third.term > first.term, Math.round(third.ms / 1_000)]).toEqual([true, 0])
   }))

@@ -12,12 +12,12 @@ export async function blobReplicaOf(broker: Broker, topic: string): Promise<Host
   return (await broker.context.machines.open(blobPartitionOf(broker, topic)!)) as HostedReplica
 }
 
-/** Returns a line for each key in a broker's index: its letter, its rest, and a checksum of its value. */
+/** Returns a line for each key of the service in an index: its letter, its rest, and its value's checksum. */
 export async function recordsOf(broker: Broker, topic: string): Promise<string[]> {
   const view = (await blobReplicaOf(broker, topic)).replica.index.snapshot()
   try {
     const lines = []
-    for (const { key } of await view.scan({ from: Buffer.of(0), to: Buffer.of(0xff) }, 1e6))
+    for (const { key } of await view.scan({ from: Buffer.of(1), to: Buffer.of(0xff) }, 1e6))
       lines.push(`${key.toString('latin1', 0, 1)} ${key.toString('hex', 1)} ${crc32((await view.get(key))!)}`)
     return lines
   } finally {

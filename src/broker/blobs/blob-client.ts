@@ -2,7 +2,7 @@
  * Implements `BlobLog` on any broker. A command goes to the leader. A query runs on this broker's replica, or
  * on the leader if there is none. If it meets damage outside of an open view, the other replicas are asked.
  *
- * Invariant: a command is sent again only if it has certainly not run, or if it is idempotent.
+ * Invariant: a command is sent again only if it has certainly not run, is idempotent, or has a ticket.
  */
 import { pause } from '../../base/clock.ts'
 import {
@@ -14,6 +14,7 @@ import {
 } from '../../blob-log/blob-log.ts'
 import type { AnyReader, BlobReplica } from '../../blob-log/blob-replica.ts'
 import type { BlobRequest } from '../../blob-log/calls.ts'
+import type { Ticket, Tickets } from '../../blob-log/receipts.ts'
 import type { TopicImage } from '../../cluster/metadata/metadata.ts'
 import { ErrorCode, errorName, KafkaError } from '../../protocol/errors.ts'
 import { DeleteTopics } from '../../protocol/messages/delete-topics.ts'
@@ -23,6 +24,8 @@ import { askController } from '../requests/forward.ts'
 import { INTERNAL_PRINCIPAL } from '../requests/sender.ts'
 
 const LEADERLESS_MS = 5_000
+/** Time from the first copy of a command with a ticket to the last one. */
+const OUTCOME_MS = 20_000
 const RETRY_MS = 20
 
 /** Errors after which nothing was done: that broker does not lead, or it starts or stops. */
@@ -42,6 +45,7 @@ export interface BlobRoutes {
   local(topicId: string): BlobReplica | undefined
   /** Lets a broker, which may be this one, answer a request. */
   call(nodeId: number, topicId: string, request: BlobRequest, input?: unknown): Promise<unknown>
+  readonly tickets: Tickets
 }
 
 export class BlobClient implements BlobLog<BlobMachine> {
@@ -50,27 +54,53 @@ export class BlobClient implements BlobLog<BlobMachine> {
   readonly id: string
   readonly #context: BrokerContext
   readonly #routes: BlobRoutes
-  readonly #idempotent: ReadonlySet<string>
+  readonly #machine: BlobMachine
 
   constructor(
     context: BrokerContext,
     routes: BlobRoutes,
     { name, topicId }: Pick<TopicImage, 'name' | 'topicId'>,
-    idempotent: ReadonlySet<string>,
+    machine: BlobMachine,
   ) {
     this.name = name.slice(name.indexOf('.') + 1)
     this.topic = name
     this.id = topicId
     this.#context = context
     this.#routes = routes
-    this.#idempotent = idempotent
+    this.#machine = machine
   }
 
   write<Output>(name: string, input: unknown): Promise<Output> {
+    const { idempotent, fenced } = this.#machine
+    const { nodeId } = this.#context.cluster
+    // The outcome on this broker's sole replica is lost only together with the caller.
+    if (idempotent.has(name) || fenced?.has(name) || this.#voters.every(voter => voter.nodeId === nodeId))
+      return this.#send(name, input)
+    return this.#routes.tickets.use(ticket => this.#sendUntilKnown(name, input, ticket))
+  }
+
+  async #sendUntilKnown<Output>(name: string, input: unknown, ticket: Ticket): Promise<Output> {
+    const { clock } = this.#context
+    const deadline = clock.mono() + OUTCOME_MS
+    do {
+      try {
+        return await this.#send(name, input, ticket)
+      } catch (error) {
+        if (!(error instanceof KafkaError)) throw error
+        ticket.isRepeated ||= isUnknown(error)
+        // An error of a later copy says nothing about the first one.
+        if (!ticket.isRepeated || error.error === 'UNKNOWN_TOPIC_ID') throw error
+      }
+      await pause(clock, RETRY_MS, 'await-outcome')
+    } while (clock.mono() < deadline)
+    throw new KafkaError('REQUEST_TIMED_OUT', `no leader of ${this.topic} has told the outcome`)
+  }
+
+  #send<Output>(name: string, input: unknown, ticket?: Ticket): Promise<Output> {
     // A command that meets damage has changed nothing. Its leader hands over to another replica.
     const mayRepeat = (error: KafkaError) =>
-      isDamage(error) ? this.#voters.length > 1 : isUnknown(error) && this.#idempotent.has(name)
-    return this.#retry(() => this.#askLeader({ type: 'write', name }, input), mayRepeat)
+      isDamage(error) ? this.#voters.length > 1 : isUnknown(error) && this.#machine.idempotent.has(name)
+    return this.#retry(() => this.#askLeader({ type: 'write', name, ticket }, input), mayRepeat)
   }
 
   read<Output>(name: string, input: unknown, signal?: AbortSignal): Promise<Output> {

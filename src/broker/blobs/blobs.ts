@@ -18,6 +18,7 @@ import {
   encodeRequest,
   encodeResponse,
 } from '../../blob-log/calls.ts'
+import { Tickets } from '../../blob-log/receipts.ts'
 import { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import type { PeerRequest } from '../../cluster/links/peers.ts'
 import type { TopicImage } from '../../cluster/metadata/metadata.ts'
@@ -52,14 +53,16 @@ export class Blobs {
   /** By the id of their topic. */
   readonly #hosted = new Map<string, HostedReplica>()
   readonly #windows = new KeyedSemaphore<number>(WINDOW_BYTES)
-  readonly #routes: BlobRoutes = {
-    local: topicId => this.#hosted.get(topicId)?.upToDate,
-    call: (...call) => this.#call(...call),
-  }
+  readonly #routes: BlobRoutes
 
   constructor(context: BrokerContext) {
     this.#context = context
     this.#engines = new BlobEngines(context)
+    this.#routes = {
+      local: topicId => this.#hosted.get(topicId)?.upToDate,
+      call: (...call) => this.#call(...call),
+      tickets: new Tickets(context.random),
+    }
   }
 
   /** Opens this broker's replica of a blob log, for `InternalTopic.open`. */
@@ -194,7 +197,7 @@ export class Blobs {
     )
   }
 
-  #clientOf(topic: Pick<TopicImage, 'name' | 'topicId'>, { idempotent }: BlobMachine): BlobClient {
-    return new BlobClient(this.#context, this.#routes, topic, idempotent)
+  #clientOf(topic: Pick<TopicImage, 'name' | 'topicId'>, machine: BlobMachine): BlobClient {
+    return new BlobClient(this.#context, this.#routes, topic, machine)
   }
 }

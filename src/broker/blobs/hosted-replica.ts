@@ -8,6 +8,8 @@ import type { Logger } from '../../base/logger.ts'
 import type { BlobLog, BlobMachine, Leadership } from '../../blob-log/blob-log.ts'
 import type { AnyReader, BlobReplica } from '../../blob-log/blob-replica.ts'
 import type { BlobRequest } from '../../blob-log/calls.ts'
+import { forgettingReceipts } from '../../blob-log/receipts.ts'
+import { type Job, keepRunning } from '../../blob-log/upkeep.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { StateMachine } from '../internal-topics/internal-topic.ts'
@@ -57,12 +59,14 @@ export class HostedReplica implements StateMachine {
   }
 
   lead(): void {
-    const { owner, logger } = this.#options
+    const { owner, logger, clock } = this.#options
     this.follow()
     this.#leadership = new AbortController()
     const { signal } = this.#leadership
     const watch = (notify: (key: Buffer) => void) => onAbort(signal, this.replica.onPut.subscribe(notify))
-    owner.leadBlobLog?.({ log: this.client, logger, signal, watch })
+    const leadership = { log: this.client, logger, signal, watch }
+    keepRunning(forgettingReceipts as Job<BlobMachine>, leadership, clock)
+    owner.leadBlobLog?.(leadership)
   }
 
   follow(): void {
@@ -79,7 +83,7 @@ export class HostedReplica implements StateMachine {
     const { replica } = this
     switch (request.type) {
       case 'write':
-        return replica.write(request.name, input)
+        return replica.write(request.name, input, request.ticket)
       case 'usage':
         return replica.usage
       case 'free':

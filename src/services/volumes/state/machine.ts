@@ -34,8 +34,9 @@ export const volumeMachine = {
     rollback,
     sweep,
   },
-  // A write is not: its first copy could still arrive after newer data.
   idempotent: new Set(['describe', 'open', 'probe', 'attach', 'renew', 'detach', 'sweep']),
+  // The first copy of a write could still arrive after newer data.
+  fenced: new Set(['write', 'trim']),
   listings: new Set(['extents']),
   queries: { inspect, read, extents },
 } satisfies BlobMachine
