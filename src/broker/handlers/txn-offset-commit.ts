@@ -8,7 +8,7 @@ import { TxnOffsetCommit, type TxnOffsetCommitTopic } from '../../protocol/messa
 import { Operation, ResourceType } from '../../security/acl.ts'
 import type { RequestContext } from '../context.ts'
 import { groupContextOf } from '../groups/group-context.ts'
-import { isBlobLog, isGranted, isGrantedOnTopic } from '../requests/access.ts'
+import { blobLogOf, isBlobLog, isGranted, isGrantedOnTopic } from '../requests/access.ts'
 import { handler } from '../requests/handler.ts'
 import { requireTransactionRight } from '../requests/transaction-access.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
@@ -36,7 +36,7 @@ export const txnOffsetCommit = handler(TxnOffsetCommit, {
     const isReadable = ({ name, topicId }: TxnOffsetCommitTopic) => {
       const known = version >= TOPIC_IDS_SINCE ? broker.cluster.metadata.findTopicById(topicId)?.name : name
       // The relay of a bucket keeps its position on the bucket's topic, which nobody may read.
-      if (known === request.groupId && isBlobLog(broker, known)) return true
+      if (known === blobLogOf(request.groupId) && isBlobLog(broker, known)) return true
       return known === undefined || isGrantedOnTopic(context, Operation.READ, known)
     }
     const readable = topics.filter(isReadable)

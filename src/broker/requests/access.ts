@@ -74,13 +74,18 @@ export function isBlobLog({ internalTopics, cluster }: Asking['broker'], name: s
   return topic?.isBlobLog === true && cluster.metadata.featureLevel >= topic.featureLevel!
 }
 
+/** Returns the topic in the name of a group or transactional id such as `__bucket.photos:events`. */
+export function blobLogOf(name: string): string {
+  return name.split(':', 1)[0]!
+}
+
 /**
- * Nobody reads, writes or creates the topic of a blob log. The group and the transactional id with its name
- * have the position of its notifications, so they belong to those who may configure these.
+ * Nobody reads, writes or creates the topic of a blob log. The groups and the transactional ids with its name
+ * have the positions of its notifications, so they belong to those who may configure these.
  */
 function operationsOnBlobLog(asking: Asking, resourceType: number, name: string, byRules: number): number {
   const { TOPIC, GROUP, TRANSACTIONAL_ID } = ResourceType
-  const mayConfigure = isGrantedByRules(asking, Operation.ALTER_CONFIGS, name, true)
+  const mayConfigure = isGrantedByRules(asking, Operation.ALTER_CONFIGS, blobLogOf(name), true)
   if (resourceType === GROUP || resourceType === TRANSACTIONAL_ID)
     return mayConfigure ? ALL_OPERATIONS : byRules & HARMLESS
   if (resourceType !== TOPIC) return byRules

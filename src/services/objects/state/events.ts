@@ -11,7 +11,9 @@ import { type Cause, type NotificationRule, type Version, versionIdOf } from './
 
 /** Number of undelivered events at which a change that would add one is refused. */
 const WAITING_MAX = 100_000
-const BACKLOG_KEY = nameKey('s', 'backlog')
+/** Number of events that the relay reads and settles at a time. */
+export const EVENTS_PAGE = 500
+export const BACKLOG_KEY = nameKey('s', 'backlog')
 
 export interface Change {
   /** Amazon's name without `s3:`, such as `ObjectCreated:Put`. */
@@ -26,6 +28,8 @@ export interface BucketEvent extends Omit<Change, 'version'> {
   readonly size?: number | undefined
   readonly eTag?: string | undefined
   readonly versionId?: string | undefined
+  /** The topics that have the event already. */
+  readonly sentTo?: readonly string[]
 }
 
 /** The number of events that wait, and the sequence of the last one that was recorded. */
@@ -39,6 +43,11 @@ export function matches(rule: NotificationRule, { name, key }: Pick<Change, 'nam
     one.endsWith('*') ? name.startsWith(one.slice(0, -1)) : one === name,
   )
   return isNamed && key.startsWith(rule.prefix ?? '') && key.endsWith(rule.suffix ?? '')
+}
+
+/** Returns whether the topic of a rule still waits for an event. */
+export function awaits(rule: NotificationRule, event: BucketEvent): boolean {
+  return matches(rule, event) && !event.sentTo?.includes(rule.topic)
 }
 
 export async function recordEvent(transaction: Transaction, { version, ...change }: Change): Promise<void> {
@@ -60,10 +69,11 @@ export async function recordEvent(transaction: Transaction, { version, ...change
   putJson(transaction, BACKLOG_KEY, { count: count + 1, last: sequence })
 }
 
-/** Returns the oldest events that wait. */
-export async function listEvents(view: View, { max }: { max: number }) {
+/** Returns the oldest events that wait, after a sequence. */
+export async function listEvents(view: View, { max, after = 0 }: { max: number; after?: number }) {
   const backlog = await backlogOf(view)
-  const entries = backlog.count > 0 ? await view.scan(rangeOf('e'), max) : []
+  const entries =
+    backlog.count > 0 ? await view.scan({ ...rangeOf('e'), from: eventKey(after + 1) }, max) : []
   return {
     ...backlog,
     events: entries.map(({ key, value }) => ({
@@ -75,13 +85,25 @@ export async function listEvents(view: View, { max }: { max: number }) {
   }
 }
 
-/** Deletes the oldest events up to a sequence, at most `max`. */
-export async function forgetEvents(transaction: Transaction, { upTo, max }: { upTo: number; max: number }) {
-  const entries = await transaction.scan({ ...rangeOf('e'), to: eventKey(upTo + 1) }, max)
-  if (entries.length === 0) return
-  for (const { key } of entries) transaction.delete(key)
+/** Notes that a topic has some events, if one is given. Deletes those of them for which no topic waits. */
+export async function settleEvents(transaction: Transaction, input: { sequences: number[]; topic?: string }) {
+  const { rules = [] } = (await configurationOf(transaction, 'notifications')) ?? {}
+  const settled: Buffer[] = []
+  for (const key of input.sequences.map(eventKey)) {
+    const stored = await readJson<BucketEvent>(transaction, key)
+    if (!stored) continue
+    const event = { ...stored, sentTo: [...new Set((stored.sentTo ?? []).concat(input.topic ?? []))] }
+    if (rules.some(rule => awaits(rule, event))) putJson(transaction, key, event)
+    else settled.push(key)
+  }
+  await deleteEvents(transaction, settled)
+}
+
+export async function deleteEvents(transaction: Transaction, keys: readonly Buffer[]): Promise<void> {
+  if (keys.length === 0) return
+  for (const key of keys) transaction.delete(key)
   const { count, last } = await backlogOf(transaction)
-  putJson(transaction, BACKLOG_KEY, { count: count - entries.length, last })
+  putJson(transaction, BACKLOG_KEY, { count: count - keys.length, last })
 }
 
 async function backlogOf(view: View): Promise<Backlog> {

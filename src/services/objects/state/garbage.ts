@@ -6,7 +6,7 @@ import type { Transaction } from '../../../blob-log/blob-log.ts'
 import { parseJson, putJson, rangeOf, readJson } from '../../../blob-log/records.ts'
 import { prefixRange } from '../../../storage/engine/prefix-range.ts'
 import { type BlobGarbage, deleteBlob } from './blobs.ts'
-import { forgetEvents } from './events.ts'
+import { deleteEvents } from './events.ts'
 import { chunkKey, idKey, idOf, type Letter, partKey } from './keys.ts'
 import { partNumbersOf } from './manifest.ts'
 import type { Content, Part } from './model.ts'
@@ -86,8 +86,12 @@ async function sweepParts(transaction: Transaction, id: string, { fromPart }: Up
  */
 export async function clear(transaction: Transaction, _: object): Promise<{ isEmpty: boolean }> {
   let room = 1_000
-  if ((await transaction.scan(rangeOf('e'), 1)).length > 0) {
-    await forgetEvents(transaction, { upTo: Number.MAX_SAFE_INTEGER - 1, max: room })
+  const events = await transaction.scan(rangeOf('e'), room)
+  if (events.length > 0) {
+    await deleteEvents(
+      transaction,
+      events.map(({ key }) => key),
+    )
     return { isEmpty: false }
   }
   for (const letter of 'cvnupmfwrgd') {

@@ -3,7 +3,7 @@ import type { BlobLog, BlobMachine, BlobReader, View } from '../../../blob-log/b
 import { hasLetter } from '../../../blob-log/records.ts'
 import { discardAbandoned, discardBlob, readChunk, writeChunk } from './blobs.ts'
 import { close, configuration, configurationOf, configure, initialize, requireOpen } from './configuration.ts'
-import { forgetEvents, listEvents } from './events.ts'
+import { listEvents, settleEvents } from './events.ts'
 import { clear, sweep } from './garbage.ts'
 import { expire } from './lifecycle.ts'
 import { listObjects, listUploads, listVersions } from './listing.ts'
@@ -40,9 +40,9 @@ export const bucketMachine = {
     completeUpload,
     abortUpload,
     expire,
-    forgetEvents,
+    settleEvents,
   }),
-  idempotent: new Set(['initialize', 'writeChunk', 'discardBlob', 'forgetEvents', 'clear']),
+  idempotent: new Set(['initialize', 'writeChunk', 'discardBlob', 'settleEvents', 'clear']),
   listings: new Set(['findParts', 'listObjects', 'listVersions', 'listUploads', 'listParts']),
   queries: {
     ...whileOpen({

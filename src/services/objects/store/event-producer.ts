@@ -1,9 +1,9 @@
 /**
- * Writes the events of one bucket to topics, as the user who has set its notifications. Each transaction also
- * commits the sequence of its last event, as an offset of a group. That group and the transactional id have
- * the name of the bucket's topic.
+ * Writes the events of one bucket to one topic, as the user who has set its notifications. Each transaction
+ * also commits the sequence of its last event, as an offset of a group. That group and the transactional id
+ * are `__bucket.NAME:TOPIC`.
  *
- * Invariant: `open` fences every earlier producer of the bucket before it reads the position. So no event is
+ * Invariant: `open` fences every earlier producer with this id before it reads the position. So no event is
  * committed twice, also if a former leader still runs. After an error, the producer must be closed.
  */
 import { fetchStableMetadata } from '../../../client/group-offsets.ts'
@@ -25,23 +25,31 @@ const RECORDS_MAX = 1_000
 export class EventProducer {
   readonly #host: ServiceHost<never>
   readonly #bucket: Bucket
+  readonly #topic: string
+  readonly #id: string
   readonly #client: KafkaClient
   #producer: TransactionalProducer | undefined
   /** The sequence of the last event that is committed. */
   #position = 0
+  /** Starts at one, so that a partition which refuses records leaves few aborted ones in the others. */
+  #recordsMax = 1
 
-  constructor(host: ServiceHost<never>, bucket: Bucket, client: KafkaClient) {
+  constructor(host: ServiceHost<never>, bucket: Bucket, topic: string, client: KafkaClient) {
     this.#host = host
     this.#bucket = bucket
+    this.#topic = topic
+    this.#id = `${bucket.topic}:${topic}`
     this.#client = client
   }
 
   async open(): Promise<void> {
     const { topic, id } = this.#bucket
     await this.#client.requireTopic(topic, { allowCreate: false })
-    const options = { transactionalId: topic, timeoutMs: TIMEOUT_MS, batchBytes: 64 << 10 }
+    const options = { transactionalId: this.#id, timeoutMs: TIMEOUT_MS, batchBytes: 64 << 10 }
     this.#producer = await TransactionalProducer.open(this.#client, options)
-    const stored = await fetchStableMetadata(this.#client, topic, { topic, partition: 0 })
+    const positionOf = (group: string) => fetchStableMetadata(this.#client, group, { topic, partition: 0 })
+    // Earlier versions kept one position for all topics.
+    const stored = (await positionOf(this.#id)) || (await positionOf(topic))
     // The position of an earlier bucket with the same name does not count.
     const [, bucketId, position] = /^(\S+) (\d{1,16})$/.exec(stored ?? '') ?? []
     this.#position = bucketId === id ? Number(position) : 0
@@ -49,20 +57,18 @@ export class EventProducer {
 
   /** Commits some events of a page that was read after `open`. Returns the sequence of the last one. */
   async deliver({ events, owner }: Page, { rules }: Notifications): Promise<number> {
-    const { topic: group, id, name } = this.#bucket
+    const { topic, id, name } = this.#bucket
     const producer = this.#producer!
-    // Otherwise each attempt would leave aborted records in the other topics while one is missing.
-    const used = rules.filter(rule => events.some(event => matches(rule, event)))
-    for (const topic of new Set(used.map(rule => rule.topic)))
-      await requireNamedTopic(this.#client, topic, false)
+    const used = rules.filter(rule => rule.topic === this.#topic)
+    await requireNamedTopic(this.#client, this.#topic, false)
     let [position, count] = [this.#position, 0]
     for (const event of events) {
-      if (event.sequence <= position || count >= RECORDS_MAX) continue
-      for (const { id: ruleId, topic } of used.filter(rule => matches(rule, event))) {
+      if (event.sequence <= position || count >= this.#recordsMax) continue
+      for (const { id: ruleId } of used.filter(rule => matches(rule, event))) {
         const value = Buffer.from(JSON.stringify({ Records: [recordOf(event, ruleId, name, owner)] }))
         const key = Buffer.from(`${name}/${event.key}`)
         // With the time of a late event, retention could delete it before anybody has read it.
-        await producer.send(topic, { key, value, headers: [], timestamp: this.#host.clock.wall() })
+        await producer.send(this.#topic, { key, value, headers: [], timestamp: this.#host.clock.wall() })
         count++
       }
       position = event.sequence
@@ -71,9 +77,10 @@ export class EventProducer {
     if (position === this.#position) return position
     await producer.flush()
     // With the offset −1, Kafka's tools show no lag for the group.
-    await producer.sendOffset(group, { topic: group, partition: 0, offset: -1 }, `${id} ${position}`)
+    await producer.sendOffset(this.#id, { topic, partition: 0, offset: -1 }, `${id} ${position}`)
     await producer.commit()
     this.#position = position
+    this.#recordsMax = Math.min(RECORDS_MAX, this.#recordsMax * 4)
     return position
   }
 

@@ -5,6 +5,7 @@ import { playS3, type SendS3 } from '../../../../test/support/s3-scene.ts'
 import { Place, requireOffsets } from '../../../client/offsets.ts'
 import { Reader } from '../../../client/reader.ts'
 import { DeleteTopics } from '../../../protocol/messages/delete-topics.ts'
+import { IncrementalAlterConfigs } from '../../../protocol/messages/incremental-alter-configs.ts'
 import { ZERO_UUID } from '../../../protocol/schema.ts'
 
 const rule = (topic: string, event = 's3:ObjectCreated:*', more = '') =>
@@ -95,6 +96,41 @@ test('events wait for a deleted topic, show in the metrics, and end with their r
     expect((await s3('DELETE /photos')).code).toBe('OperationAborted')
     await notify(s3)
     expect((await s3('DELETE /photos')).status).toBe(204)
+  }))
+
+test('a topic that refuses records neither fills nor delays another, and gets its events later', () =>
+  playS3(async (s3, scene) => {
+    const { cluster } = scene
+    const limit = (value: string) =>
+      cluster.ask(1, IncrementalAlterConfigs, {
+        validateOnly: false,
+        resources: [
+          {
+            resourceType: 2,
+            resourceName: 'bad',
+            configs: [{ name: 'max.message.bytes', configOperation: 0, value }],
+          },
+        ],
+      })
+    const keysIn = async (topic: string) => (await eventsIn(scene, topic)).map(({ key }) => key)
+    for (const topic of ['good', 'bad']) await scene.createTopic(topic, 1)
+    await limit('100')
+    await s3('PUT /photos')
+    await notify(s3, rule('good'), rule('bad', undefined, filter('prefix', '1')))
+    const keys = Array.from({ length: 20 }, (_, at) => `photos/${at}`)
+    for (const key of keys) await s3(`PUT /${key}`)
+    await cluster.pause(10_000)
+    expect(await keysIn('good')).toEqual(keys)
+    expect(cluster.brokers.get(1)!.context.cluster.partitions.find('good', 0)!.log.aborted.isEmpty).toBe(true)
+    expect(await gaugeOf(scene, 'waiting')).toBe(11)
+
+    await cluster.brokers.get(1)!.close()
+    await cluster.start(1)
+    await limit('1000000')
+    await cluster.pause(10_000)
+    expect(await keysIn('bad')).toEqual(keys.filter(key => key.includes('/1')))
+    expect(await keysIn('good')).toEqual(keys)
+    expect(await gaugeOf(scene, 'waiting')).toBe(0)
   }))
 
 test('each change has one event, although the leader dies or is cut off at every step of a delivery', () =>

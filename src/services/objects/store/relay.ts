@@ -1,22 +1,24 @@
 /**
  * Relays the events of the buckets that this broker leads, and reports those that are late.
  *
- *     read a page ─► one Kafka transaction with records and position ─► delete the page from the bucket
- *
- * After a crash between the last two steps, the position tells the next leader what is delivered.
+ * Invariant: each topic has its own job, transactions and position (`topic-relay`). So a topic that refuses
+ * records neither delays the others nor leaves aborted records in them.
  */
 
 import { type Clock, pause } from '../../../base/clock.ts'
 import { onAbort } from '../../../base/connection-fault.ts'
 import type { Leadership } from '../../../blob-log/blob-log.ts'
-import { hasLetter } from '../../../blob-log/records.ts'
-import { Operation } from '../../../security/acl.ts'
+import { keepRunning } from '../../../blob-log/upkeep.ts'
 import type { ServiceHost } from '../../service.ts'
+import { awaits, BACKLOG_KEY, type BucketEvent, EVENTS_PAGE } from '../state/events.ts'
 import type { Bucket, BucketMachine } from '../state/machine.ts'
-import { EventProducer } from './event-producer.ts'
-import type { Job } from './upkeep.ts'
+import type { NotificationRule } from '../state/model.ts'
+import { TopicRelay } from './topic-relay.ts'
+import { type Job, untilClosed } from './upkeep.ts'
 
-const PAGE = 500
+const RULES_KEY = Buffer.from('snotifications')
+/** While events wait, their age is checked this often, and whether their rules are deleted. */
+const LOOK_MS = 1_000
 const LATE_MS = 60_000
 /** The longest time for which a request waits until earlier events are delivered. */
 const DRAIN_MS = 5_000
@@ -43,7 +45,7 @@ export function openRelays(host: ServiceHost<never>): (leadership: Leadership<Bu
     relays.add(relay)
     onAbort(leadership.signal, () => {
       relays.delete(relay)
-      relay.disconnect()
+      relay.close()
     })
     return relay
   }
@@ -67,65 +69,69 @@ class Relay implements Job {
   waiting = 0
   #oldestMs: number | undefined
   readonly #host: ServiceHost<never>
-  readonly #logger: Leadership<BucketMachine>['logger']
-  #connected: { readonly as: string; readonly producer: EventProducer } | undefined
+  readonly #leadership: Leadership<BucketMachine>
+  /** The jobs of the topics, by their names. */
+  readonly #topics = new Map<string, { wake(key: Buffer): void; stop(): void }>()
+  /** The rules, as JSON, with which all events were last compared. */
+  #checkedRules = ''
 
-  constructor(host: ServiceHost<never>, { log, logger }: Leadership<BucketMachine>) {
+  constructor(host: ServiceHost<never>, leadership: Leadership<BucketMachine>) {
     this.#host = host
-    this.#logger = logger
-    this.bucketName = log.name
+    this.#leadership = leadership
+    this.bucketName = leadership.log.name
+    leadership.watch(key => {
+      if (this.delayAfter(key) !== undefined) for (const { wake } of this.#topics.values()) wake(key)
+    })
   }
 
   get delayMs(): number {
     return Math.max(0, this.#host.clock.wall() - (this.#oldestMs ?? Infinity))
   }
 
-  /** After a failure, new events do not shorten the pause, or each write would cause another attempt. */
   delayAfter(key: Buffer): number | undefined {
-    if (hasLetter(key, 'e')) return this.waiting > 0 && !this.#connected ? 1_000 : 0
-    return hasLetter(key, 's') && key.toString('latin1') === 'snotifications' ? 0 : undefined
+    return key.equals(BACKLOG_KEY) || key.equals(RULES_KEY) ? 0 : undefined
   }
 
   async run(bucket: Bucket, signal: AbortSignal): Promise<number | undefined> {
-    const page = await bucket.read('listEvents', { max: PAGE })
-    const { events, notifications } = page
-    this.#note(page.count, events[0]?.atMs, notifications !== undefined)
-    if (!notifications) this.disconnect()
-    let upTo = events.at(-1)?.sequence
-    if (upTo === undefined) return undefined
-    try {
-      if (notifications) {
-        const { principal } = notifications
-        const as = JSON.stringify(principal)
-        if (!this.#host.canLogIn(principal))
-          throw new Error(`${principal.user} cannot log in any more: set the notifications as another user`)
-        if (
-          notifications.needsListing &&
-          !this.#host.authorizeBlobLog(principal, Operation.DESCRIBE, bucket.topic, true)
-        )
-          throw new Error(`${principal.user} needs the right DESCRIBE on the topic ${bucket.topic}`)
-        if (this.#connected?.as !== as) {
-          this.disconnect()
-          const producer = new EventProducer(this.#host, bucket, await this.#host.client(principal))
-          this.#connected = { as, producer }
-          signal.throwIfAborted()
-          await producer.open()
-          return 0
-        }
-        upTo = await this.#connected.producer.deliver(page, notifications)
-      }
-    } catch (error) {
-      await this.#connected?.producer.abort()
-      this.disconnect()
-      throw error
-    }
-    await bucket.write('forgetEvents', { upTo, max: PAGE })
-    return 0
+    const { count, events, notifications } = await bucket.read('listEvents', { max: 1 })
+    signal.throwIfAborted()
+    this.#note(count, events[0]?.atMs, notifications !== undefined)
+    const rules = notifications?.rules ?? []
+    for (const { topic } of rules) if (!this.#topics.has(topic)) this.#start(topic)
+    const text = JSON.stringify(rules)
+    if (text !== this.#checkedRules || unwantedOf(events, rules).length > 0) await this.#dropUnwanted(bucket)
+    this.#checkedRules = text
+    return count > 0 ? LOOK_MS : undefined
   }
 
-  disconnect(): void {
-    void this.#connected?.producer.close()
-    this.#connected = undefined
+  close(): void {
+    for (const { stop } of this.#topics.values()) stop()
+  }
+
+  #start(topic: string): void {
+    const ending = new AbortController()
+    const stop = () => {
+      this.#topics.delete(topic)
+      ending.abort()
+      job.disconnect()
+    }
+    const job = new TopicRelay(this.#host, topic, stop)
+    const watch = (wake: (key: Buffer) => void) => void this.#topics.set(topic, { wake, stop })
+    keepRunning(untilClosed(job), { ...this.#leadership, signal: ending.signal, watch }, this.#host.clock)
+  }
+
+  async #dropUnwanted(bucket: Bucket): Promise<void> {
+    for (let after = 0; ; ) {
+      const { events, notifications } = await bucket.read('listEvents', { max: EVENTS_PAGE, after })
+      const unwanted = unwantedOf(events, notifications?.rules ?? [])
+      if (unwanted.length > 0) {
+        await bucket.write('settleEvents', { sequences: unwanted.map(one => one.sequence) })
+        const fields = { event: 'bucket-events-dropped', bucket: bucket.name, count: unwanted.length }
+        this.#leadership.logger.warn(fields, `notifications of ${bucket.name} were dropped with their rules`)
+      }
+      if (events.length < EVENTS_PAGE) return
+      after = events.at(-1)!.sequence
+    }
   }
 
   #note(waiting: number, oldestMs: number | undefined, isUsed: boolean): void {
@@ -134,6 +140,14 @@ class Relay implements Job {
     this.isUsed = isUsed
     if (this.delayMs < LATE_MS || !isUsed) return
     const fields = { event: 'bucket-events-late', bucket: this.bucketName, waiting, delayMs: this.delayMs }
-    this.#logger.limited(`late ${this.bucketName}`, fields, `notifications of ${this.bucketName} are late`)
+    this.#leadership.logger.limited(
+      `late ${this.bucketName}`,
+      fields,
+      `notifications of ${this.bucketName} are late`,
+    )
   }
+}
+
+function unwantedOf<Event extends BucketEvent>(events: readonly Event[], rules: readonly NotificationRule[]) {
+  return events.filter(event => !rules.some(rule => awaits(rule, event)))
 }

@@ -119,7 +119,7 @@ test('a key has the rights of its user, is no login, and ends with its user', ()
       await cluster.pause(2_000)
       await cluster.client.requireTopic('events')
       expect(await endOfEvents()).toBe(2)
-      const fence = { transactionalId: '__bucket.photos', transactionTimeoutMs: 1_000 }
+      const fence = { transactionalId: '__bucket.photos:events', transactionTimeoutMs: 1_000 }
       expect(errorName((await bobClient.ask(InitProducerId, fence)).errorCode)).toMatch(
         /AUTHORIZATION_FAILED/,
       )
