@@ -14,6 +14,7 @@ import { findGroupDefault, groupSettings } from '../src/broker/settings/group-se
 import { schemaSettings } from '../src/broker/settings/schema-settings.ts'
 import { sourceSettings } from '../src/broker/settings/tiering/source-settings.ts'
 import { findTopicSetting, topicSettings, whyIgnored } from '../src/broker/settings/topic-settings.ts'
+import { ACCEPTED_LOSS } from '../src/cluster/partitions/loss-record.ts'
 import { apis } from '../src/protocol/messages/index.ts'
 import { Operation } from '../src/security/acl.ts'
 import { allSettings } from '../src/services/catalogue.ts'
@@ -222,15 +223,17 @@ function settingTable(entries: readonly TableEntry[]): string {
 }
 
 function topicRows(): string[] {
-  return [...Object.keys(topicSettings), ...Object.keys({ ...schemaSettings, ...sourceSettings })].map(
-    name => {
-      const { broker, setting } = findTopicSetting(name)!
-      const source = broker === null ? code(setting.default) : code(broker)
-      const ignored = whyIgnored(name)
-      const note = ignored ? { planned: 'no effect yet', unneeded: 'no effect' }[ignored] : ''
-      return `| \`${name}\` | ${setting.type} | ${cell(setting.allowed)} | ${source} | ${note} |`
-    },
-  )
+  return [
+    ...Object.keys(topicSettings),
+    ...Object.keys({ ...schemaSettings, ...sourceSettings }),
+    ACCEPTED_LOSS,
+  ].map(name => {
+    const { broker, setting } = findTopicSetting(name)!
+    const source = broker === null ? code(setting.default) : code(broker)
+    const ignored = whyIgnored(name)
+    const note = ignored ? { planned: 'no effect yet', unneeded: 'no effect' }[ignored] : ''
+    return `| \`${name}\` | ${setting.type} | ${cell(setting.allowed)} | ${source} | ${note} |`
+  })
 }
 
 function groupRows(): string[] {

@@ -13,6 +13,7 @@ import type { TurnBudget } from '../base/clock.ts'
 import { CorruptionError } from '../base/disk.ts'
 import type { Semaphore } from '../base/semaphore.ts'
 import { readCommitted } from '../cluster/partitions/committed-records.ts'
+import { LOSS_RECORD } from '../cluster/partitions/loss-record.ts'
 import type { Partition } from '../cluster/partitions/partition.ts'
 import type { CommittedPart } from '../cluster/partitions/replicated-log.ts'
 import { KafkaError } from '../protocol/errors.ts'
@@ -63,14 +64,21 @@ export class BlobIndex {
     this.current = new IndexView(options)
   }
 
-  static async open(options: BlobIndexOptions): Promise<BlobIndex> {
+  /** `noteLoss` commits a `LOSS_RECORD`. */
+  static async open(options: BlobIndexOptions, noteLoss: () => Promise<unknown>): Promise<BlobIndex> {
     const { state, partition } = options
     const index = new BlobIndex(options)
     // A repair, or a crash of a log that is not synced, can remove records that the index has applied.
     const { endOffset, epochs } = partition.log
     const epoch = (await state.get(state.frontKey(EPOCH)))?.readInt32BE()
-    if (index.applied > endOffset || (state.applied && epoch !== epochs.epochAt(index.applied - 1)))
+    if (index.applied > endOffset || (state.applied && epoch !== epochs.epochAt(index.applied - 1))) {
+      // Other replicas send these records again. Without those, this index is the only witness.
+      if (!partition.replica.isReplicated) await noteLoss()
       await state.clear()
+    }
+    const loss = await state.get(state.key(KEY, LOSS_RECORD.key))
+    // Nothing moves the start of a blob log but the loss of its first segments.
+    partition.lossOffset = loss ? offsetOf(loss) : partition.log.startOffset || undefined
     for await (const entries of state.scan(prefixRange(state.frontKey(LIVE))))
       for (const { key, value } of entries)
         index.live.add(key.readUIntBE(key.length - 6, 6), value.readUIntBE(0, 6))
@@ -96,6 +104,7 @@ export class BlobIndex {
     const change: Change = { operations: [], entries: new Map(), liveBytes: new Map() }
     for (const [i, record] of entries.entries()) {
       if (isEnd(record)) continue
+      if (record.key[0] === 0 && record.key.equals(LOSS_RECORD.key)) partition.lossOffset = record.offset
       const key = state.key(KEY, record.key)
       const name = key.toString('latin1')
       this.#add(

@@ -85,7 +85,7 @@ export function isDamage(error: unknown): boolean {
 type Operations<Source> = Readonly<Record<string, (source: Source, input: never) => Promise<unknown>>>
 
 /**
- * The rules of one kind of blob log. Commands and queries use nothing but their arguments. The keys that begin
+ * The rules of one kind of blob log. Commands and queries use nothing but their arguments. Keys that begin
  * with a zero byte belong to the blob log itself.
  */
 export interface BlobMachine {
@@ -99,6 +99,8 @@ export interface BlobMachine {
   readonly queries: Operations<View>
   /** The queries that collect hundreds of entries. A broker runs only a few of them at a time. */
   readonly listings?: ReadonlySet<string>
+  /** The commands and queries that touch no content, and so still run in a log that lacks records. */
+  readonly despiteLoss?: ReadonlySet<string>
 }
 
 type Call<Table, Rest extends unknown[] = []> = <Name extends keyof Table & string>(
@@ -118,13 +120,13 @@ export interface BlobReader<Machine extends BlobMachine> {
 
 /**
  * A blob log as any broker can use it, also one without a replica. While there is no leader, its methods try
- * for five seconds, or for twenty to learn the outcome of a command. They reject with a `Refusal`, or with one
- * of these `KafkaError`s:
+ * for five seconds, or for twenty to learn the outcome of a command. They reject with a `Refusal`, or with
+ * one of these `KafkaError`s:
  *
  *     LEADER_NOT_AVAILABLE, NOT_ENOUGH_REPLICAS   nothing was done
  *     KAFKA_STORAGE_ERROR                         the disk is full, or has failed
  *     UNKNOWN_TOPIC_ID                            the log is deleted
- *     CORRUPT_MESSAGE                             a data record is damaged, and no replica has helped
+ *     CORRUPT_MESSAGE                             records are damaged or lost, and no replica has helped
  *     any other                                   a command may have run
  *
  * @example

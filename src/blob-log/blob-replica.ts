@@ -9,9 +9,11 @@
 
 import type { BufferPool } from '../base/buffer-pool.ts'
 import type { Clock, TurnBudget } from '../base/clock.ts'
+import { CorruptionError } from '../base/disk.ts'
 import type { RetentionClock } from '../base/retention-clock.ts'
 import type { Semaphore } from '../base/semaphore.ts'
 import type { Subscribers } from '../base/subscribers.ts'
+import { LOSS_RECORD } from '../cluster/partitions/loss-record.ts'
 import type { PartitionReplicatedLog } from '../cluster/partitions/partition-replicated-log.ts'
 import type { Replay } from '../cluster/partitions/replicated-log.ts'
 import { KafkaError } from '../protocol/errors.ts'
@@ -69,13 +71,16 @@ export class BlobReplica {
       this.#runner.trim()
       this.#collector.noteChange()
     }
-    this.#replay = log.replay({ applyPart }, index.applied)
+    const replay = log.replay({ applyPart }, index.applied)
+    this.#replay = { reach: offset => replay.reach(offset).catch(rethrowDamage) }
     this.#runner = new CommandRunner({ ...parts, replay: this.#replay })
   }
 
   static async open(options: BlobReplicaOptions): Promise<BlobReplica> {
     const { log, machine } = options
-    const index = await BlobIndex.open({ ...options, partition: log.partition, isData: machine.isData })
+    const index = await BlobIndex.open({ ...options, partition: log.partition, isData: machine.isData }, () =>
+      log.append([LOSS_RECORD]),
+    )
     return new BlobReplica(options, index)
   }
 
@@ -90,6 +95,7 @@ export class BlobReplica {
   /** Runs a command. Rejects with NOT_COORDINATOR only if it has changed nothing. */
   write(name: string, input: unknown, ticket?: Ticket): Promise<unknown> {
     const command = (transaction: Transaction) => {
+      this.#requireWhole(name)
       return find(this.#machine.commands, name)(transaction, input as never)
     }
     return this.#runner.run(command, ticket)
@@ -117,16 +123,26 @@ export class BlobReplica {
     await Promise.allSettled([this.#collector.close(), this.#applying])
   }
 
+  #requireWhole(operation: string): void {
+    const { loss } = this.#log.partition
+    if (loss && !this.#machine.despiteLoss?.has(operation)) throw new KafkaError('CORRUPT_MESSAGE', loss)
+  }
+
   #readerOf(view: IndexView): AnyReader {
     const read: AnyReader['read'] = (name, input, signal) => {
       const run = async () => {
         if (signal?.aborted) throw new KafkaError('REQUEST_TIMED_OUT', 'the client has gone')
+        this.#requireWhole(name)
         return find<View>(this.#machine.queries, name)(view, input as never)
       }
       return this.#machine.listings?.has(name) ? this.#runListing(run) : run()
     }
     return { read, close: this.#views.add(view) }
   }
+}
+
+function rethrowDamage(error: unknown): never {
+  throw error instanceof CorruptionError ? new KafkaError('CORRUPT_MESSAGE', error.message) : error
 }
 
 function find<Source>(

@@ -22,7 +22,14 @@ import type { KeyedRecord } from '../protocol/logged-entry.ts'
 import { buildBatch } from '../protocol/record.ts'
 import type { KeyRange } from '../storage/engine.ts'
 import type { BlobIndex } from './blob-index.ts'
-import { type BlobEntry, type BlobMachine, Refusal, type Transaction, type View } from './blob-log.ts'
+import {
+  type BlobEntry,
+  type BlobMachine,
+  isDamage,
+  Refusal,
+  type Transaction,
+  type View,
+} from './blob-log.ts'
 import { decideOnce, type Ticket } from './receipts.ts'
 
 /** Commands wait while the records that are not applied yet have this size, or are this many. */
@@ -196,8 +203,8 @@ export class CommandRunner {
       // This fails at once when the leadership ends.
       await withinTime(clock, TIMEOUT_MS, partition.log.whenCommitted(end), timedOut, 'blob-command')
       await replay.reach(end)
-    } catch {
-      throw new KafkaError('NOT_COORDINATOR')
+    } catch (error) {
+      throw isDamage(error) ? error : new KafkaError('NOT_COORDINATOR')
     }
   }
 

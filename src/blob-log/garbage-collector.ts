@@ -75,7 +75,7 @@ interface Residue {
   /** The bytes beyond the live records: headers of batches, and tombstones. */
   readonly bytes: number
   readonly tombstoneBytes: number
-  /** The pieces of a split share a counter of `LiveBytes`. This is its start, and this segment's part of it. */
+  /** The pieces of a split share a counter of `LiveBytes`: its start, and this segment's part of it. */
   readonly countedFrom: number
   readonly liveShare: number
 }

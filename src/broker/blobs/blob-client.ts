@@ -5,6 +5,7 @@
  * Invariant: a command is sent again only if it has certainly not run, is idempotent, or has a ticket.
  */
 import { pause } from '../../base/clock.ts'
+import { CorruptionError } from '../../base/disk.ts'
 import {
   type BlobLog,
   type BlobMachine,
@@ -73,9 +74,9 @@ export class BlobClient implements BlobLog<BlobMachine> {
   write<Output>(name: string, input: unknown): Promise<Output> {
     const { idempotent, fenced } = this.#machine
     const { nodeId } = this.#context.cluster
+    const needsNoTicket = idempotent.has(name) || fenced?.has(name) || name === 'forgetReceipts'
     // The outcome on this broker's sole replica is lost only together with the caller.
-    if (idempotent.has(name) || fenced?.has(name) || this.#voters.every(voter => voter.nodeId === nodeId))
-      return this.#send(name, input)
+    if (needsNoTicket || this.#voters.every(voter => voter.nodeId === nodeId)) return this.#send(name, input)
     return this.#routes.tickets.use(ticket => this.#sendUntilKnown(name, input, ticket))
   }
 
@@ -117,7 +118,10 @@ export class BlobClient implements BlobLog<BlobMachine> {
   }
 
   open(): Promise<BlobReader<BlobMachine>> {
-    return this.#retry(() => this.#routes.local(this.id)?.openReader() ?? this.#openAtLeader())
+    const orAtLeader = (error: unknown) => (isDamage(error) ? this.#openAtLeader() : Promise.reject(error))
+    return this.#retry(
+      () => this.#routes.local(this.id)?.openReader().catch(orAtLeader) ?? this.#openAtLeader(),
+    )
   }
 
   usage(): Promise<BlobUsage> {
@@ -179,7 +183,11 @@ export class BlobClient implements BlobLog<BlobMachine> {
 
   #leaderId(): number {
     const { cluster } = this.#context
-    if (cluster.partitions.findById(this.id, 0)?.replica.isServing) return cluster.nodeId
+    const own = cluster.partitions.findById(this.id, 0)
+    // No leader will come, and a kernel would wait for one for ever.
+    if (own?.log.damage instanceof CorruptionError && this.#voters.length === 1)
+      throw new KafkaError('CORRUPT_MESSAGE', own.log.damage.message)
+    if (own?.replica.isServing) return cluster.nodeId
     const topic = cluster.metadata.findTopicById(this.id)
     if (!topic) throw new KafkaError('UNKNOWN_TOPIC_ID', `${this.topic} is deleted`)
     const { leaderId } = cluster.leadershipOf(topic, 0)

@@ -5,6 +5,7 @@
  * refuse those of their owner. The partitions get their settings through `TopicProtection`, so this holds
  * whichever API, import or earlier build has stored a setting.
  */
+import { ACCEPTED_LOSS } from '../../cluster/partitions/loss-record.ts'
 import type { TopicSettings } from '../../cluster/partitions/partitions.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { SCHEMAS_TOPIC, SCHEMAS_TOPIC_CONFIGS } from '../../protocol/internal/topic-names.ts'
@@ -47,6 +48,7 @@ export class TopicProtection {
         ...rules,
         batchBytesMax: Math.max(rules.batchBytesMax, batchBytesMin),
         isInternal: topic !== undefined,
+        acceptedLossOffset: Number(overrides.get(ACCEPTED_LOSS) ?? -1),
         hasOwnCounters: topic?.hasOwnCounters ?? false,
       },
       hasReadLeases: topic?.hasReadLeases ?? false,

@@ -8,6 +8,7 @@
 
 import type { RetentionClock } from '../../base/retention-clock.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
+import { findLosses } from '../../cluster/partitions/loss-record.ts'
 import type { Readiness } from '../../cluster/readiness.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { Server } from '../connections/server.ts'
@@ -60,6 +61,7 @@ export function healthOf(
     ...checksOf({ ...parts, clusterHealth: clusterHealthOf(parts) }),
     ...damageChecks(parts.directories),
     ...journalChecks(parts.directories),
+    ...warning('records', findLosses(parts.cluster.partitions)),
     ...warning('settings', parts.agreement.problem),
     ...warning('clock', parts.time.problem),
   ]

@@ -1,4 +1,6 @@
 /** Describes the settings of each type of resource, as Kafka 4.4 reports them in DescribeConfigs. */
+
+import { ACCEPTED_LOSS } from '../../cluster/partitions/loss-record.ts'
 import { isOnlyForAuthorizer } from './authorizer-settings.ts'
 import type { SettingsTable } from './broker-settings.ts'
 import { settingsTable, synonymsOf } from './broker-settings.ts'
@@ -73,7 +75,9 @@ export function describeTopic(
   overrides: TopicOverrides,
   defaults: readonly DescribedConfig[] = [],
 ): DescribedConfig[] {
-  const beyondKafka = [...overrides.keys()].filter(name => isSchemaSetting(name) || isSourceSetting(name))
+  const beyondKafka = [...overrides.keys()].filter(
+    name => isSchemaSetting(name) || isSourceSetting(name) || name === ACCEPTED_LOSS,
+  )
   return [...Object.keys(topicSettings), ...beyondKafka].map((name, index) => {
     const shared = defaults[index]
     if (shared && !overrides.has(name)) return shared

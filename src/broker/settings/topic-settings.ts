@@ -8,6 +8,7 @@
  */
 
 import { MOUNT_SOURCE, RESTORE_NEXT_OFFSET, RESTORE_SOURCE } from '../../cluster/metadata/tier-table.ts'
+import { ACCEPTED_LOSS } from '../../cluster/partitions/loss-record.ts'
 import type { PartitionRules } from '../../cluster/partitions/partition.ts'
 import { Compression } from '../../protocol/compression.ts'
 import { KafkaError } from '../../protocol/errors.ts'
@@ -101,11 +102,13 @@ function topic<T>(broker: keyof BrokerSettings | null, setting: Setting<T>): Top
 export function findTopicSetting(name: string): TopicSetting | undefined {
   if (isSchemaSetting(name)) return topic<unknown>(null, schemaSettings[name])
   if (isSourceSetting(name)) return topic<unknown>(null, sourceSettings[name])
+  if (name === ACCEPTED_LOSS) return topic(null, long(-1, { min: -1 }))
   return Object.hasOwn(topicSettings, name) ? topicSettings[name as TopicSettingName] : undefined
 }
 
 /** Topic settings that have an effect, and no default from a broker setting. */
 const ownSettings = [
+  ACCEPTED_LOSS,
   'errors.deadletterqueue.group.enable',
   'follower.replication.throttled.replicas',
   'leader.replication.throttled.replicas',

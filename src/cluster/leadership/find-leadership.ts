@@ -37,11 +37,11 @@ export function findLeadership(
   const image = topic.partitions[index]!
   const replicas = nodesOf(image)
   const own = partitions.findById(topic.topicId, index)
-  const hasDamagedSegments = own?.log.damagedSegments.isEmpty === false
+  const isDamaged = own?.log.damagedSegments.isEmpty === false || own?.loss !== undefined
   if (!quorum) {
     if (!own) return { leaderId: -1, leaderEpoch: 0, inSync: replicas, offline: replicas }
     const inSync = own.log.damage ? [] : replicas
-    const offline = own.log.damage || hasDamagedSegments ? replicas : []
+    const offline = own.log.damage || isDamaged ? replicas : []
     return { leaderId: nodeId, leaderEpoch: own.leaderEpoch, inSync, offline }
   }
   const damaged = quorum.patchPeers.knowsDamage ? quorum.patchPeers.damagedIn(identityOf(topic, index)) : []
@@ -50,7 +50,7 @@ export function findLeadership(
   const isOffline = (id: number) => {
     if (!quorum.gossip.isUp(id) || (id === nodeId && own?.log.damage)) return true
     // A replica with damaged segments votes. Without a leader, it must not look like a lost one.
-    if (claim && (id === nodeId ? hasDamagedSegments : damaged.includes(id))) return true
+    if (claim && (id === nodeId ? isDamaged : damaged.includes(id))) return true
     const voter = image.voters.find(one => one.nodeId === id)
     // Without a leader, nobody fills a replica that does not vote yet, and it helps to elect none.
     return voter ? metadata.isLost(voter, topic.topicId, index) : !claim
@@ -71,9 +71,9 @@ export function leadershipStamps(knowing: Knowing): (topic: TopicImage) => strin
   const { leaders } = quorum.replicas
   const brokers = `${metadata.brokersRevision} ${quorum.patchPeers.revision} ${livenessStamp(knowing)}`
   return ({ name, topicId }) => {
-    for (const { log, index } of partitions.ofTopic(name)) {
+    for (const { log, index, loss } of partitions.ofTopic(name)) {
       const isLed = leaders.of(topicId, index)?.incarnation === log.identity.incarnation
-      if (!isLed || log.damage || !log.damagedSegments.isEmpty) return undefined
+      if (!isLed || loss || log.damage || !log.damagedSegments.isEmpty) return undefined
     }
     return `${leaders.revisionOf(topicId)} ${quorum.gossip.hints.revisionOf(topicId)} ${brokers}`
   }

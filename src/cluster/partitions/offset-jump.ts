@@ -9,6 +9,7 @@ import { buildBatch } from '../../protocol/record.ts'
 import { ControlType } from '../../protocol/record-control.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import type { Replica } from '../replica/replica.ts'
+import { LOSS_RECORD } from './loss-record.ts'
 
 /** Largest number of offsets in one batch. */
 const BATCH_OFFSETS_MAX = 2 ** 31 - 1
@@ -42,6 +43,8 @@ export function skipLostOffsets(replica: Replica, clock: Clock): void {
     replica.endJump()
     return
   }
+  if (jump.isIncomplete && log.settings.isIndexed && log.endOffset < jump.offset)
+    replica.append(buildBatch([{ ...LOSS_RECORD, timestamp: clock.wall() }]))
   skipOffsets(replica, jump.offset, clock)
   log.whenCommitted(jump.offset).then(
     () => replica.jump === jump && replica.endJump(),

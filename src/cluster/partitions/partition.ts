@@ -36,6 +36,7 @@ import type { TimestampedOffset } from '../../storage/log/timestamp-search.ts'
 import type { Replica } from '../replica/replica.ts'
 import { joinedVersionOf } from '../replica/replica-id.ts'
 import { BatchValidator, mayGrow, type StorageRules } from './batch-validator.ts'
+import { describeLoss } from './loss-record.ts'
 import { skipLostOffsets, skipOffsets } from './offset-jump.ts'
 import { LATEST, lookUpOffset } from './offset-lookup.ts'
 import { beingRestored, type PartitionTier } from './partition-tier.ts'
@@ -53,6 +54,8 @@ export interface PartitionRules extends StorageRules {
    * Whether no client keeps the offsets. After a loss, the topic's owner lets other counters jump instead.
    */
   readonly hasOwnCounters?: boolean
+  /** The setting `loggerhead.accepted.loss.offset`. */
+  readonly acceptedLossOffset?: number
   /** Whether only the topic's owner in the broker may append and delete records. */
   readonly isInternal?: boolean
   /** Whether producers wait for the end of `remote restore`, and the offset at which they then go on. */
@@ -111,6 +114,8 @@ export class Partition {
    * The lowest offset that a new record may get. Groups pass the offsets between the log's end and it unread.
    */
   offsetFloor = 0
+  /** The offset of the newest `LOSS_RECORD`, which the index of a blob log reports. */
+  lossOffset: number | undefined
 
   constructor(
     names: { topic: string; topicId: string; index: number },
@@ -487,6 +492,14 @@ export class Partition {
       const { flight } = this.replica.append(batch, ref)
       return { committed: this.#whenAcked(flight.committed, this.log.endOffset, this.rules) }
     })
+  }
+
+  /** Says which records a blob log lacks, and what to do, until an operator has accepted the loss. */
+  get loss(): string | undefined {
+    const { topic, lossOffset, rules } = this
+    return lossOffset === undefined || lossOffset === rules.acceptedLossOffset
+      ? undefined
+      : describeLoss(topic, lossOffset)
   }
 
   /**

@@ -12,7 +12,7 @@ import { clockValue, jumpFrom } from '../../base/counter-jump.ts'
 import type { PendingJump } from '../../storage/log/replica-checkpoint.ts'
 import { FORCED_STEP, isForcedBetween, type ReplicaId, type Voters } from '../raft/voters.ts'
 
-export type PlannedJump = Required<PendingJump>
+export type PlannedJump = PendingJump & Record<'term' | 'offset', number>
 
 const TERMS_PER_SECOND = 1
 /**
@@ -43,7 +43,7 @@ export function planJump(pending: PendingJump, { term, endOffset, wallMs }: Jump
   const seconds = Math.max(0, wallMs - lostSinceMs) / 1_000
   const skipped = Math.min(OFFSETS_MIN + Math.floor(seconds * OFFSETS_PER_SECOND), OFFSETS_MAX)
   return {
-    lostSinceMs,
+    ...pending,
     term: pending.term ?? jumpFrom(term, wallMs, TERMS_PER_SECOND),
     offset: pending.offset ?? endOffset + skipped,
   }
@@ -60,5 +60,5 @@ export function planForcedJump(
   // The pending jump has skipped the lost terms already, unless there were elections since.
   if (pending?.term === term) planned.term = Math.max(term, clockValue(wallMs, TERMS_PER_SECOND))
   const recoveries = endOffset === 0 && !pending ? Math.round(version / FORCED_STEP) : 0
-  return { ...planned, offset: Math.max(planned.offset, recoveries * OFFSETS_PER_RECOVERY) }
+  return { ...pending, ...planned, offset: Math.max(planned.offset, recoveries * OFFSETS_PER_RECOVERY) }
 }

@@ -126,6 +126,28 @@ describe('the backup of a compacted log', () => {
     return one
   }
 
+  test('has the successor of a record that compaction removes meanwhile', async () => {
+    const one = await openFolder()
+    one.log.configure({
+      ...one.log.settings,
+      isCompacted: true,
+      minCleanableDirtyRatio: 0,
+      segmentBytes: 100,
+    })
+    await append(one, [{ key: 'a', value: 'old' }])
+    await one.directory.checkpoint()
+    const open = one.disk.open.bind(one.disk)
+    one.disk.open = async (path, options) => {
+      if (path === fileOf(0).replace(ROOT, COPY) && one.log.endOffset === 1) {
+        for (const key of 'ab') await rollWith(one, { key, value: 'new' })
+        await cleanerOf(one).run()
+      }
+      return open(path, options)
+    }
+    await backUpOf(one)
+    expect(await recordsOfCopy(one.disk)).toContain('1 a=new')
+  })
+
   test('names the offsets of a segment that is missing, and so does the repair of a copy', async () => {
     const one = await closedFolder()
     await one.disk.remove(fileOf(3))

@@ -55,6 +55,8 @@ export interface CopiedLog {
   compactedEnd: number
   /** Missing offsets before the end of the log. */
   gaps: OffsetRange[]
+  /** True if offsets are missing after a compacted segment, and no guard proves that they were dead. */
+  hasUnprovenGap: boolean
   /** Batches that the journal has but the segment files lack, by the base offset of their segment. */
   patches: Map<number, Patch[]>
   /**
@@ -104,6 +106,8 @@ class Survey {
   readonly #sizes = new Map<number, number>()
   /** Base offsets of the segments that compaction has written. */
   readonly #compacted = new Set<number>()
+  /** Those of them whose guards match, and say where they end. */
+  readonly #proven = new Set<number>()
   readonly #log: CopiedLog
   /** The segment that was read last. `file` is undefined if the segment exists only in the journal. */
   #opened: { segment: number; file: File | undefined } | undefined
@@ -125,6 +129,7 @@ class Survey {
       aside: [],
       compactedEnd: 0,
       gaps: [],
+      hasUnprovenGap: false,
       patches: new Map(),
       guards: new Map(),
       damage: undefined,
@@ -237,6 +242,7 @@ class Survey {
       if (!end.reason && (next === undefined || next === end.offset)) continue
       if (!end.reason && next! > end.offset && this.#isCompactedBefore(next!)) {
         if (!this.#compacted.has(base)) log.gaps.push({ from: end.offset, to: next! })
+        else if (!this.#proven.has(base)) log.hasUnprovenGap = true
         continue
       }
       if (!end.reason && this.#hasExpired(i)) {
@@ -278,6 +284,7 @@ class Survey {
     const copied = await readIfExists(this.#disk, `${this.#path}/${segmentName(base, '.guard')}`)
     const endOffset = endOffsetOf(copied)
     if (endOffset !== undefined && builder.format(endOffset).equals(copied!)) {
+      this.#proven.add(base)
       const [from, to = 0] = [Math.max(endOffset, startOffset), segments[segments.indexOf(base) + 1]]
       if (from >= to) return
       gaps.push({ from, to })

@@ -5,8 +5,9 @@
  * Until compaction replaces a segment, the broker only appends bytes to it. Each compacted segment has a
  * guard (a file with checksums), so a new guard shows that the segment was replaced. The copy is therefore
  * updated until it has the same segments and guards as the folder, and no replacement is in progress.
- * Segments that are created after the copy has begun are left out. Indexes, leader epochs and producer
- * snapshots are not copied, because recovery rebuilds them from the batches.
+ * Segments that are created after the copy has begun are left out, unless compaction has run meanwhile: they
+ * may have the successors of the records that it has removed. Indexes, leader epochs and producer snapshots
+ * are not copied, because recovery rebuilds them from the batches.
  */
 import { type Clock, pause } from '../../base/clock.ts'
 import { type Disk, type File, hasCode, readIfExists } from '../../base/disk.ts'
@@ -41,6 +42,7 @@ export class PartitionBackup {
    */
   readonly #copied = new Map<number, string>()
   #lastBase: number | undefined
+  #hasFixedEnd = false
   /** The end of the last range that was copied. The bytes before it are committed, and cannot change. */
   #tail: { base: number; position: number } | undefined
 
@@ -64,6 +66,7 @@ export class PartitionBackup {
    */
   async copyRange(startOffset: number, endOffset: number): Promise<boolean> {
     this.#lastBase = endOffset
+    this.#hasFixedEnd = true
     const isCopied = await this.#copyOne()
     const bases = [...this.#copied.keys()].sort((a, b) => a - b)
     if (!isCopied || (startOffset < endOffset && (bases[0] ?? Infinity) > startOffset)) {
@@ -141,6 +144,9 @@ export class PartitionBackup {
       await pause(clock, SWAP_WAIT_MS, 'backup-swap')
       return true
     }
+    const wasCompacted = found
+      .entries()
+      .some(([base, guard]) => ![guard, undefined, UNFINISHED].includes(this.#copied.get(base)))
     let hasChanged = false
     for (const base of [...this.#copied.keys()].filter(base => !found.has(base))) {
       hasChanged = true
@@ -154,6 +160,10 @@ export class PartitionBackup {
       hasChanged = true
       if (guard !== '' && this.#tail?.base === base) this.#tail = undefined
       if (await this.#copySegment(base)) this.#copied.set(base, guard)
+    }
+    if (wasCompacted && !this.#hasFixedEnd) {
+      this.#copied.set(this.#lastBase!, UNFINISHED)
+      this.#lastBase = undefined
     }
     return hasChanged
   }

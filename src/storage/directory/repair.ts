@@ -336,8 +336,8 @@ function jumpAfterCut(
   endOffset: number,
   clock: Clock,
 ): ReplicaCheckpoint['jump'] {
-  if (jump || isUnread) return { lostSinceMs: jump?.lostSinceMs ?? clock.wall() }
-  return offset > endOffset ? { lostSinceMs: clock.wall(), offset } : jump
+  if (jump || isUnread) return { lostSinceMs: jump?.lostSinceMs ?? clock.wall(), isIncomplete: true }
+  return offset > endOffset ? { lostSinceMs: clock.wall(), offset, isIncomplete: true } : jump
 }
 
 /**

@@ -24,7 +24,7 @@ import { newReplica, type ReplicaCheckpoint } from '../log/replica-checkpoint.ts
 import { folderName } from '../log/segment-names.ts'
 import { readCheckpoint, writeCheckpoint } from './checkpoint.ts'
 import { type CopiedPartition, isLiveCopy, readCopiedJournal, surveyDirectory } from './copied-directory.ts'
-import { type CopiedLog, describeRanges, type OffsetRange } from './copied-log.ts'
+import { type CopiedLog, describeRanges, missingIn, type OffsetRange } from './copied-log.ts'
 import { requireIdentity } from './data-folder.ts'
 import { isEngineFolder } from './engine-folder.ts'
 import { type OfflineDirectory, withDirectory } from './offline-directory.ts'
@@ -165,7 +165,11 @@ async function settleAll(
     if (keepsGuards) log.guards.clear()
     if (hasFolder) await settleCopy(disk, root, folder, log)
     const lostSinceMs = Math.min(copiedAtMs, replica.jump?.lostSinceMs ?? copiedAtMs)
-    replicas.push({ ...unreadReplica(partition, hasFolder), jump: { lostSinceMs } })
+    // A backup may end before the records that have arrived while it was made.
+    const lacks = missingIn(log).some(({ from }) => !keepsGuards || from < log.safeEnd)
+    const isIncomplete = replica.jump?.isIncomplete || lacks || (log.hasUnprovenGap && !keepsGuards)
+    const jump = { lostSinceMs, ...(isIncomplete && { isIncomplete }) }
+    replicas.push({ ...unreadReplica(partition, hasFolder), jump })
     // `patches` has batches from the journal. They are dropped here, because together they can be as large as
     // the journal.
     copied.set(folder, { ...log, patches: new Map() })

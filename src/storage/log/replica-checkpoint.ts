@@ -48,6 +48,8 @@ export interface PendingJump {
   /** Term and offset with which the log continues. */
   term?: number
   offset?: number
+  /** Set if the log is known to lack records, unlike a backup, which has all up to some moment. */
+  isIncomplete?: true
 }
 
 /** Summary of the aborted transactions in one segment. */

@@ -37,6 +37,7 @@ export const fileSystemMachine = {
   commands: { initialize, configure, ...repeatable },
   idempotent: new Set(Object.keys(repeatable)),
   listings: new Set(['list']),
+  despiteLoss: new Set(['describe']),
   queries: {
     getAttributes: query(stat),
     lookup: query(lookup),

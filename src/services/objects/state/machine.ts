@@ -44,6 +44,7 @@ export const bucketMachine = {
   }),
   idempotent: new Set(['initialize', 'writeChunk', 'discardBlob', 'settleEvents', 'clear']),
   listings: new Set(['findParts', 'listObjects', 'listVersions', 'listUploads', 'listParts']),
+  despiteLoss: new Set(['configuration', 'isClosed']),
   queries: {
     ...whileOpen({
       configuration,

@@ -38,6 +38,7 @@ export const volumeMachine = {
   // The first copy of a write could still arrive after newer data.
   fenced: new Set(['write', 'trim']),
   listings: new Set(['extents']),
+  despiteLoss: new Set(['describe', 'inspect', 'open', 'probe', 'attach', 'renew', 'detach']),
   queries: { inspect, read, extents },
 } satisfies BlobMachine
 
