@@ -360,7 +360,7 @@ async function openCluster(start: Start, { folders, directories, producers, time
     registration: registrationOf(start),
     metadataLog: { ...DEFAULT_LOG_SETTINGS, isCompacted: true, isDeleted: false, segmentBytes: 16 << 20 },
     hasStore: config.value('remote.log.storage.system.enable'),
-    ...clusterTopicsOf(topicTable),
+    ...clusterTopicsOf(topicTable, config),
     chosenVoters: () => settings.value('loggerhead.metadata.voters'),
     isCordoned: ({ root }) => isCordoned(settings.value('cordoned.log.dirs'), root, disk),
     settingsOf: (name, overrides) => protection.settingsOf(name, overrides, topics),

@@ -37,6 +37,8 @@ test('a lost node and its partitions are reported until it is back', () =>
     await cluster.createTopic('t', ASSIGNMENTS)
     await cluster.pause(1_000)
     expect(await readHealth(client)).toMatchObject(healthy)
+    // The topic needs all three replicas in sync.
+    expect((await readHealth(client)).survives).toEqual({ failures: 0, ofMetadata: 1, limitedBy: ['t'] })
 
     hosts.get(3)!.kill()
     await cluster.pause(5_000)

@@ -7,7 +7,7 @@
  * reached, but it has not caught up with the leader for some time.
  */
 import { pause } from '../base/clock.ts'
-import { describeConfigs } from '../client/admin/configs.ts'
+import { readTopicSetting } from '../client/admin/configs.ts'
 import { sizesOn, storageProblemsOn } from '../client/admin/log-dirs.ts'
 import { type Member, readMembers } from '../client/cluster-members.ts'
 import {
@@ -24,12 +24,15 @@ import { keyOf, type TopicPartition } from '../client/topic-partition.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { locate } from './balance/brokers.ts'
 import { replicaWarnings, voterWarnings } from './replica-warnings.ts'
+import { type Survival, survivalOf } from './survival.ts'
 
 /** The result of a health check. Partitions have the form `orders-0`. */
 export interface ClusterHealth {
   readonly healthy: boolean
   readonly controller: number
   readonly brokers: readonly number[]
+  /** How many more nodes may fail. Null if the cluster does not tell this client who votes. */
+  readonly survives: Survival | null
   /** Risks that do not make the cluster unhealthy, each with its remedy. */
   readonly warnings: readonly string[]
   /**
@@ -89,7 +92,9 @@ export async function readHealth(client: KafkaClient): Promise<ClusterHealth> {
     ...(await readControllers(client, nodes)).flatMap(({ id, link }) => (link === 'down' ? id : [])),
   ]
   const short = partitions.filter(isUnderReplicated)
-  const underMinInSync = await findUnderMinInSync(client, short)
+  const minInSyncOf = await readMinInSync(client, topics)
+  // As in Kafka, a partition never needs more replicas in sync than it has.
+  const underMinInSync = short.filter(({ topic, inSync }) => inSync.length < minInSyncOf(topic))
   const isReached = (broker: number) => !unreachable.includes(broker)
   const lagging = [
     ...(await findLate(client, quorum)).filter(({ broker }) => isReached(broker)),
@@ -105,10 +110,14 @@ export async function readHealth(client: KafkaClient): Promise<ClusterHealth> {
   const problems = [unreachable, brokenLinks, leaderless, short, lagging, damaged, fullDisks].flat().length
   const hosts = await readHosts(client, nodes)
   const voters = quorum?.nodes.flatMap(({ id, role }) => (role === 'observer' ? [] : id)) ?? []
+  const isWorking = (id: number) => isReached(id) && !fullDisks.some(({ broker }) => broker === id)
+  const needsMajority = (await readMembers(await client.toAny())).length > 0
+  const survives = survivalOf({ voters, topics, isWorking, minInSyncOf, needsMajority })
   return {
     healthy: controller >= 0 && problems === 0,
     controller,
     brokers: nodes.map(({ nodeId }) => nodeId),
+    survives: quorum || controller < 0 ? survives : null,
     warnings: [...storeWarnings, ...voterWarnings(voters, hosts), ...replicaWarnings(topics, hosts)],
     unreachable,
     brokenLinks,
@@ -252,27 +261,13 @@ export function isUnderReplicated({ replicas, inSync }: PartitionView): boolean 
   return inSync.length < replicas.length
 }
 
-/** Returns the partitions that refuse producers with acks=all. */
-async function findUnderMinInSync(
-  client: KafkaClient,
-  partitions: readonly NamedPartition[],
-): Promise<NamedPartition[]> {
-  const topics = [...new Set(partitions.map(({ topic }) => topic))]
-  const minimums = new Map(
-    await Promise.all(topics.map(async topic => [topic, await readMinInSync(client, topic)] as const)),
-  )
-  // As in Kafka, a partition never needs more replicas in sync than it has.
-  return partitions.filter(
-    ({ topic, inSync, replicas }) => inSync.length < Math.min(minimums.get(topic)!, replicas.length),
-  )
-}
-
-async function readMinInSync(client: KafkaClient, topic: string): Promise<number> {
-  try {
-    const [config] = await describeConfigs(client, { type: 'topic', name: topic }, ['min.insync.replicas'])
-    return Number(config?.value ?? 1)
-  } catch (error) {
-    if (error instanceof KafkaError || error instanceof ConnectionError) return 1
+/** Returns a function that tells the `min.insync.replicas` of a topic, or 1 if that is not known. */
+async function readMinInSync(client: KafkaClient, topics: readonly TopicView[]) {
+  const replicated = topics.filter(({ partitions }) => partitions.some(({ replicas }) => replicas.length > 1))
+  const names = replicated.map(({ name }) => name)
+  const values = await readTopicSetting(client, names, 'min.insync.replicas').catch(error => {
+    if (error instanceof KafkaError || error instanceof ConnectionError) return undefined
     throw error
-  }
+  })
+  return (topic: string) => Number(values?.get(topic) ?? 1)
 }

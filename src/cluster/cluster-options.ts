@@ -66,6 +66,8 @@ export interface ClusterOptions {
   hasStore?: boolean
   /** The names of the topics whose partitions all brokers need. */
   everywhereTopics?: readonly string[]
+  /** The names of the topics that get five replicas when five nodes vote. */
+  growingTopics?: readonly string[]
   /** Returns the value of `loggerhead.metadata.voters`. */
   chosenVoters?: () => readonly string[]
   /** The names of internal topics, each with the feature level from which on the broker uses it. */

@@ -488,6 +488,7 @@ export class Cluster {
       partitions,
       quorum,
       everywhereTopics,
+      growingTopics: this.#options.growingTopics ?? [],
       chosenVoters,
       balance,
       clock,

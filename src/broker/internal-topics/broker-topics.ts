@@ -15,6 +15,7 @@ export const offsetsTopic: InternalTopic = {
   placement: 'some brokers',
   clients: 'as in Kafka',
   hasOwnCounters: true,
+  growsWithVoters: config => mayGrow(config, 'offsets.topic.replication.factor'),
   create: (config, hosts) => ({
     partitions: config.value('offsets.topic.num.partitions'),
     replicationFactor: factorOf(config, 'offsets.topic.replication.factor', hosts),
@@ -31,6 +32,7 @@ export const transactionsTopic: InternalTopic = {
   placement: 'some brokers',
   clients: 'as in Kafka',
   hasOwnCounters: true,
+  growsWithVoters: config => mayGrow(config, 'transaction.state.log.replication.factor'),
   create: (config, hosts) => ({
     partitions: config.value('transaction.state.log.num.partitions'),
     replicationFactor: factorOf(config, 'transaction.state.log.replication.factor', hosts),
@@ -52,6 +54,7 @@ export const shareStateTopic: InternalTopic = {
   placement: 'some brokers',
   clients: 'as in Kafka',
   hasOwnCounters: true,
+  growsWithVoters: config => !config.isGiven(SHARE_FACTOR) && offsetsTopic.growsWithVoters!(config),
   create: (config, hosts) => ({
     partitions: config.value('share.coordinator.state.topic.num.partitions'),
     replicationFactor: config.isGiven(SHARE_FACTOR)
@@ -120,4 +123,9 @@ function factorOf(config: Config, setting: FactorSetting, hosts: number): number
   return config.isChosen(setting)
     ? config.value(setting)
     : Math.max(config.value(setting), Math.min(3, hosts))
+}
+
+/** Returns whether nobody has asked for a replication factor. The workers of one machine ask for one copy. */
+function mayGrow(config: Config, setting: FactorSetting): boolean {
+  return !config.isChosen(setting) && !(config.isGiven(setting) && config.value(setting) === 1)
 }

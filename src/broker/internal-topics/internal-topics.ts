@@ -179,7 +179,9 @@ export class InternalTopics {
     return {
       partitions,
       replicationFactor:
-        topic.placement === 'every broker' ? cluster.assignments.everywhereFactor : replicationFactor,
+        topic.placement === 'every broker'
+          ? cluster.assignments.everywhereFactor
+          : (cluster.assignments.leastFactors.get(topic.name) ?? replicationFactor),
       configs: Object.entries(configsOf(topic, config)).map(([name, value]) => ({
         name,
         value: String(value),

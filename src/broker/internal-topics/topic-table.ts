@@ -37,10 +37,12 @@ export function levelOf({ featureLevel }: InternalTopic): number {
 /** Returns what the cluster must know of the internal topics. */
 export function clusterTopicsOf(
   table: TopicTable,
-): Pick<ClusterOptions, 'everywhereTopics' | 'reservedTopics'> {
+  config: Config,
+): Pick<ClusterOptions, 'everywhereTopics' | 'growingTopics' | 'reservedTopics'> {
   const topics = [...table.values()]
   return {
     everywhereTopics: topics.filter(({ placement }) => placement === 'every broker').map(({ name }) => name),
+    growingTopics: topics.filter(topic => topic.growsWithVoters?.(config)).map(({ name }) => name),
     reservedTopics: new Map(topics.map(topic => [topic.name, levelOf(topic)])),
   }
 }

@@ -367,7 +367,7 @@ export const kafkaSettings = {
     min: 1,
     doc:
       'Replication factor with which __consumer_offsets is created. ' +
-      'Unset in a cluster: 3, or the number of nodes if there are fewer.',
+      'Unset in a cluster: 3, or the number of nodes if there are fewer. It grows to 5 when five nodes vote.',
   }),
   'offsets.topic.segment.bytes': int(104_857_600, {
     min: 1,

@@ -25,7 +25,7 @@ export const transactionSettings = {
     min: 1,
     doc:
       'Replicas of the topic __transaction_state, when the broker creates it. ' +
-      'Unset in a cluster: 3, or the number of nodes if there are fewer.',
+      'Unset in a cluster: 3, or the number of nodes if there are fewer. It grows to 5 when five nodes vote.',
   }),
   'transaction.state.log.segment.bytes': int(104_857_600, {
     min: 1,

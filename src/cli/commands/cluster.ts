@@ -20,6 +20,7 @@ import { parseCount } from '../numbers.ts'
 import { printResult } from '../output/results.ts'
 import { bytesText, type Cell, namesText, pairLines, tableLines } from '../output/table.ts'
 import { printWarnings } from '../replica-warnings.ts'
+import type { Survival } from '../survival.ts'
 import type { Terminal } from '../terminal.ts'
 import { registerBalance } from './cluster/balance.ts'
 import { registerElect } from './cluster/elect.ts'
@@ -129,6 +130,7 @@ async function showHealth(terminal: Terminal, options: HealthOptions): Promise<v
       ['HEALTHY', healthy || { alert: 'false' }],
       ['CONTROLLER', controller < 0 ? { alert: 'none' } : controller],
       ['BROKERS', namesText(health.brokers)],
+      ['SURVIVES', health.survives && survivalText(health.survives)],
       ['UNREACHABLE', problems(health.unreachable)],
       ['BROKEN LINKS', problems(health.brokenLinks.map(({ from, to }) => `${from} to ${to}`))],
       ['WITHOUT LEADER', problems(health.leaderless)],
@@ -162,6 +164,12 @@ function remediesOf({ controller, withoutMajority, withoutVoters, unreachable }:
       : `All brokers are running, but some have lost their copies. To ${recover}`,
     ...(withoutVoters.length > 0 ? [empty] : []),
   ]
+}
+
+function survivalText({ failures, ofMetadata, limitedBy }: Survival): string {
+  const count = failures === 1 ? '1 failure' : `${failures} failures`
+  if (limitedBy.length === 0) return count
+  return `${count} (limited by ${namesText(limitedBy)}; the metadata survives ${ofMetadata})`
 }
 
 function laggingText({ broker, partition, missingBytes, lateMs }: LaggingReplica): string {

@@ -67,6 +67,26 @@ export async function describeConfigs(
   return readConfigs(connection, resource, names, false)
 }
 
+const TOPICS_PER_REQUEST = 200
+
+/** Returns one setting of many topics, by topic. It lacks those that are gone, or hidden from the user. */
+export async function readTopicSetting(
+  client: KafkaClient,
+  topics: readonly string[],
+  name: string,
+): Promise<Map<string, string>> {
+  const values = new Map<string, string>()
+  for (let at = 0; at < topics.length; at += TOPICS_PER_REQUEST) {
+    const resources = topics
+      .slice(at, at + TOPICS_PER_REQUEST)
+      .map(resourceName => ({ resourceType: ResourceType.topic, resourceName, configurationKeys: [name] }))
+    const { results } = await (await client.toAny()).request(DescribeConfigs, { resources })
+    for (const { resourceName, configs } of results)
+      if (configs[0]?.value) values.set(resourceName, configs[0].value)
+  }
+  return values
+}
+
 /** Returns all settings of a resource with their documentation, as one broker knows them. */
 export async function documentConfigs(
   client: KafkaClient,

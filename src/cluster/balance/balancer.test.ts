@@ -70,6 +70,7 @@ class World {
       settings: () => ({ ...SETTINGS, ...settings }),
       isController: () => this.isController,
       isEverywhere: topic => topic === 'everywhere',
+      leastFactors: () => new Map(),
       placement: () => ({ brokers: [...metadata.brokers.keys()].map(seen), directoryOn }),
       isUp: nodeId => this.reachedByOthers.has(nodeId),
       diskShareOf: nodeId => this.disks.get(nodeId),

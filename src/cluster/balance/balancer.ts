@@ -9,7 +9,7 @@
  * Invariants:
  * - All lasting state is in the metadata. The next controller makes a plan of its own, and begins again to
  *   count how long brokers are away.
- * - A move never lowers the number of replicas.
+ * - A move lowers the number of replicas only to empty a drained broker, and only to `replicasToKeep`.
  * - A plan is dropped when the brokers change, when a disk passes a limit, and when somebody else moves
  *   partitions.
  * - Only a drained broker, or one that is as full, sends a replica to a disk that is almost out of space.
@@ -23,7 +23,14 @@ import { differenceOf, reassign } from '../controller/reassignment.ts'
 import { FeatureLevel } from '../metadata/feature-level.ts'
 import { drainedOf, goalOf, isReassigning, type Metadata, type TopicImage } from '../metadata/metadata.ts'
 import { type MetadataChange, type PartitionImage, PlacedBy } from '../metadata/metadata-records.ts'
-import { type BalanceSettings, goalFor, placesOf, retreatOf, type SeenBroker } from './goal.ts'
+import {
+  type BalanceSettings,
+  goalFor,
+  placesOf,
+  replicasToKeep,
+  retreatOf,
+  type SeenBroker,
+} from './goal.ts'
 import type { Steps } from './layout.ts'
 import {
   copiesOf,
@@ -44,6 +51,8 @@ export interface BalancerOptions {
   isController: () => boolean
   /** Returns whether a topic follows the brokers by itself. */
   isEverywhere: (topic: string) => boolean
+  /** Returns the numbers of replicas that some topics need at least. */
+  leastFactors: () => ReadonlyMap<string, number>
   placement: () => Placement
   /** Returns whether any broker reaches another one. `placement` says whether this one does. */
   isUp: (nodeId: number) => boolean
@@ -232,27 +241,38 @@ export class Balancer {
     })
   }
 
-  /** Begins a plan if one is due. `isUrgent` says that there are brokers to empty. */
-  #considerPlan(goal: Goal, isUrgent: boolean): void {
+  /** Begins a plan if one is due. */
+  #considerPlan(goal: Goal, hasBrokersToEmpty: boolean): void {
     const { metadata, clock, settings } = this.#options
     const { mode, delayMs } = settings()
     const now = clock.mono()
     const isQuiet = now - this.#quietSince >= delayMs
-    const isDue = isUrgent ? now - this.#quietSince >= Math.min(IDLE_MS, delayMs) : isQuiet && mode === 'all'
     for (const [key, since] of this.#resting) {
       if (now - since < LARGE_REST_MS) break
       this.#resting.delete(key)
     }
     // A disk fills without any change of the metadata.
     const state = `${metadata.place?.offset} ${isQuiet} ${this.#disks} ${this.#resting.size}`
-    if (!isDue || now < this.#restsUntil || state === this.#settled) return
+    if (now < this.#restsUntil || state === this.#settled) return
+    const short = new Map(mode === 'all' ? this.#findShortTopics() : [])
+    const isUrgent = hasBrokersToEmpty || short.size > 0
+    const isDue = isUrgent ? now - this.#quietSince >= Math.min(IDLE_MS, delayMs) : isQuiet && mode === 'all'
+    if (!isDue) return
     this.#settled = state
     const isResting = (topic: string, index: number) =>
       this.#resting.size > 0 && this.#resting.has(`${topic}-${index}`)
-    const places = placesOf(this.#topics(), isQuiet && mode === 'all', isResting)
+    const places = placesOf(this.#topics(), isQuiet && mode === 'all', short, isResting)
     const steps = plan(places, { ...goal, onlyRepairs: goal.onlyRepairs || !isQuiet })
     this.#planning = { steps, begunAt: now }
     this.counters.plans++
+  }
+
+  /** Returns those of `leastFactors` that have too few replicas. */
+  #findShortTopics(): [topic: string, factor: number][] {
+    const { metadata, leastFactors } = this.#options
+    return [...leastFactors()].filter(([name, factor]) =>
+      metadata.findTopic(name)?.partitions.some(image => goalOf(image).length < factor),
+    )
   }
 
   *#topics(): Generator<TopicImage> {
@@ -301,8 +321,10 @@ export class Balancer {
   #mayBegin({ partition, from, to }: Move, topic: TopicImage, kept: ReadonlySet<number>): boolean {
     const { metadata, inSyncOf } = this.#options
     const image = topic.partitions[partition]
-    if (!image || goalOf(image).join() !== from.join() || to.length < from.length) return false
-    if (image.placedBy === PlacedBy.PERSON && !drainedOf(metadata).some(id => from.includes(id))) return false
+    if (!image || goalOf(image).join() !== from.join()) return false
+    const drained = drainedOf(metadata).filter(id => from.includes(id)).length
+    if (to.length < Math.max(from.length - drained, replicasToKeep(topic.name, from.length))) return false
+    if (image.placedBy === PlacedBy.PERSON && drained === 0) return false
     const inSync = inSyncOf(topic, partition)
     // A repair is needed most when replicas are missing. Other moves wait until the partition is well.
     if (from.some(id => !kept.has(id))) return inSync.length > 0

@@ -11,6 +11,7 @@
  * If several brokers are away, and they are over a fifth of the cluster, none counts as away for a long time.
  * They probably share a cause that somebody can mend, and their replicas could fill the remaining disks.
  */
+import { isOfCoordinators } from '../../protocol/internal/topic-names.ts'
 import type { PlaceableBroker } from '../controller/placement.ts'
 import { goalOf, isReassigning, type TopicImage } from '../metadata/metadata.ts'
 import { type PartitionImage, PlacedBy } from '../metadata/metadata-records.ts'
@@ -63,14 +64,16 @@ export function goalFor(
 /**
  * Lists partitions where they will be when their present moves have ended. With `repairsFactor`, one that has
  * fewer replicas than most of its topic shall get as many. A forced recovery leaves such partitions.
+ * `leastFactors` has the topics that shall grow to some number of replicas.
  */
 export function* placesOf(
   topics: Iterable<TopicImage>,
   repairsFactor: boolean,
+  leastFactors: ReadonlyMap<string, number>,
   isResting: (topic: string, partition: number) => boolean,
 ): Generator<PlacedPartition> {
   for (const { name: topic, partitions } of topics) {
-    const usual = repairsFactor ? usualFactorOf(partitions) : 0
+    const usual = Math.max(repairsFactor ? usualFactorOf(partitions) : 0, leastFactors.get(topic) ?? 0)
     for (const [partition, image] of partitions.entries()) {
       const replicas = goalOf(image)
       const isByPerson = image.placedBy === PlacedBy.PERSON
@@ -78,6 +81,14 @@ export function* placesOf(
       yield { topic, partition, replicas, factor, isPinned: isByPerson || isResting(topic, partition) }
     }
   }
+}
+
+/**
+ * Returns how many of its replicas a partition must keep when brokers are drained. The topics of the
+ * coordinators grow to five with the cluster, so they must also shrink with it.
+ */
+export function replicasToKeep(topic: string, replicas: number): number {
+  return isOfCoordinators(topic) ? Math.min(3, replicas) : replicas
 }
 
 /**

@@ -2,7 +2,8 @@
  * Decides who votes on a log that all brokers need, such as the metadata, and who only observes it. Pure.
  *
  * Each voter makes a commit slower and dearer, and more than five add no safety that anybody needs. So three
- * nodes vote, or five from seven hosts on. The others get the same log as learners that stay learners.
+ * nodes vote, or five if the settings list as many, or from seven hosts on. The others get the same log as
+ * learners that stay learners.
  *
  * Invariants:
  * - Voters change only for a reason: their number is wrong, one is dead or drained, or another node spreads
@@ -35,6 +36,8 @@ export interface Election {
   readonly leaderId: number
   /** The voters that an operator has chosen. Empty if the choice is automatic. */
   readonly chosen: readonly number[]
+  /** The greatest number of voters that the settings of any node list. */
+  readonly listed?: number
 }
 
 const HOSTS_FOR_FIVE = 7
@@ -42,15 +45,15 @@ const HOSTS_FOR_FIVE = 7
 /** Returns the ids of the nodes that shall vote. Those that vote already come first, in their order. */
 export function chooseVoters(
   image: PartitionImage,
-  { candidates, leaderId, chosen }: Election,
+  { candidates, leaderId, chosen, listed = 0 }: Election,
 ): readonly number[] {
   const goal = goalOf(image)
   const present = presentVoters(image, aliveAmong(candidates))
   const pool = candidates.filter(({ nodeId, state }) => state === 'alive' || present.includes(nodeId))
   const named = pool.filter(({ nodeId }) => chosen.includes(nodeId))
   const hosts = new Set(candidates.map(hostOf)).size
-  // Five voters stay five, because their operator counts on surviving two failures.
-  const count = pool.length >= 5 && (hosts >= HOSTS_FOR_FIVE || goal.length >= 5) ? 5 : 3
+  // An operator who lists five voters, or has had five, counts on surviving two failures.
+  const count = pool.length >= 5 && (hosts >= HOSTS_FOR_FIVE || Math.max(listed, goal.length) >= 5) ? 5 : 3
   const best = named.length > 0 ? named : spread(pool, count, goal, leaderId)
   const staying = best.filter(({ isDrained }) => !isDrained)
   const voters = staying.length * 2 > best.length ? best : staying

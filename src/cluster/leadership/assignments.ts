@@ -38,6 +38,8 @@ export interface AssignmentsOptions {
   firstLeaders: FirstLeaders
   /** The names of the topics whose partitions all brokers need. */
   everywhereTopics: readonly string[]
+  /** The names of the topics that get five replicas when five nodes vote. */
+  growingTopics: readonly string[]
   /** Returns the value of `loggerhead.metadata.voters`. */
   chosenVoters: () => readonly string[]
   balance: () => BalanceSettings
@@ -101,6 +103,7 @@ export class Assignments {
       new Balancer({
         ...options,
         isEverywhere,
+        leastFactors: () => this.leastFactors,
         settings: options.balance,
         isController: () => quorum.controllerId === options.nodeId,
         isUp: nodeId => quorum.gossip.isUp(nodeId),
@@ -130,6 +133,17 @@ export class Assignments {
     const voters = this.#voters?.planned ?? []
     const areBrokers = voters.every(id => metadata.brokers.has(id) || !metadata.findBroker(id))
     return Math.max(1, areBrokers ? voters.length : Math.min(3, metadata.brokers.size))
+  }
+
+  /**
+   * The numbers of replicas that some topics need at least. Five voters that survive two failures are of
+   * little use if groups and transactions do not.
+   */
+  get leastFactors(): ReadonlyMap<string, number> {
+    const { growingTopics, placement } = this.#options
+    const isLarge =
+      this.wantedVoters.length >= 5 && placement().brokers.filter(one => !one.isDrained).length >= 5
+    return new Map(isLarge ? growingTopics.map(name => [name, 5]) : [])
   }
 
   /**

@@ -236,8 +236,9 @@ export class MetadataVoters {
         ? []
         : this.#candidateOf(id, registration)
     })
+    const listed = Math.max(0, ...Array.from(registrations.values(), one => one.listedVoters))
     return followMembers(image, {
-      voters: chooseVoters(image, { candidates, leaderId: nodeId, chosen: this.chosen }),
+      voters: chooseVoters(image, { candidates, leaderId: nodeId, chosen: this.chosen, listed }),
       nodes: [...ids, ...[...quorum.introduced.keys()].filter(id => !ids.has(id) && isObserving(image, id))],
       canJoin: id => this.nameOf(id) !== undefined,
       isHurt: one => this.#isLost(one),
@@ -262,7 +263,7 @@ export class MetadataVoters {
     const voters = goalOf(this.image)
     const chosen = voters.every(id => metadata.brokers.has(id)) ? voters : []
     const value = followMembers(image, {
-      voters: followVoters(image, { candidates, leaderId, chosen }),
+      voters: followVoters(image, { candidates, leaderId, chosen, listed: voters.length }),
       nodes: brokers.map(([id]) => id),
       canJoin,
       isHurt: one =>

@@ -339,6 +339,11 @@ export class Quorum {
     return host === '' || port === 0 ? null : { host, port }
   }
 
+  /** The number of nodes that the settings of this one list. */
+  get listedVoters(): number {
+    return this.#options.servers.length
+  }
+
   /** Id of the controller, or −1 if none is known. */
   get controllerId(): number {
     return this.replicas.leaders.find(METADATA_LOG)?.nodeId ?? -1

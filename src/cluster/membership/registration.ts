@@ -25,6 +25,7 @@ export type OwnRegistration = Omit<
   | 'lostReplicas'
   | 'isDrained'
   | 'peerAddress'
+  | 'listedVoters'
 >
 
 export interface RegistrationOptions {
@@ -95,6 +96,7 @@ export class Registration {
       lostReplicas: this.#options.lostReplicas(),
       isDrained: this.#isDrained,
       peerAddress: quorum?.ownAddress ?? null,
+      listedVoters: quorum?.listedVoters ?? 0,
     }
   }
 

@@ -150,6 +150,8 @@ export const BrokerMetadataValue = message('BrokerMetadataValue', {
     roles: int8.default(3).tagged(5),
     /** The value of `loggerhead.node.name`. */
     name: string.default('').tagged(9),
+    /** The number of nodes in `controller.quorum.voters`, or else in the bootstrap servers. */
+    listedVoters: int32.default(0).tagged(10),
     /** The settings that must agree, unless they have their defaults. Null for an earlier build. */
     settings: arrayOf({ name: string, value: string }).nullable().default(null).tagged(12),
     /** Whether the process knows that it is drained. Once it is unregistered, it is not registered again. */

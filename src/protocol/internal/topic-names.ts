@@ -15,6 +15,11 @@ export const SCHEMAS_TOPIC = '_schemas'
  */
 export const SCHEMAS_TOPIC_CONFIGS = { 'cleanup.policy': 'compact', 'max.message.bytes': String(8 << 20) }
 
+/** Returns whether a topic has the logs of coordinators. */
+export function isOfCoordinators(topic: string): boolean {
+  return topic === GROUP_TOPIC || topic === TRANSACTION_TOPIC || topic === SHARE_STATE_TOPIC
+}
+
 /** The names of all internal topics begin with two underscores, except that of the schema registry. */
 export function isStateOfBrokers(topic: string): boolean {
   return topic.startsWith('__') || topic === SCHEMAS_TOPIC

@@ -10,6 +10,7 @@ import type { TopicView } from '../../../client/cluster-view.ts'
 import { partitionsOf } from '../../../client/cluster-view.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { inOrder, keyOf, type TopicPartition } from '../../../client/topic-partition.ts'
+import { replicasToKeep } from '../../../cluster/balance/goal.ts'
 import type { Broker, PlacedPartition } from '../../../cluster/balance/layout.ts'
 import { copiesOf, type Move, PLANNER_CLIENT_ID, planAtOnce } from '../../../cluster/balance/plan.ts'
 import { isOnEveryBroker } from '../../../services/catalogue.ts'
@@ -210,7 +211,7 @@ function requireEnough(
   const all = count === 1 ? 'there is only 1 broker' : `there are only ${count} brokers`
   if (factor !== undefined && factor > count)
     throw new UsageError(`--replicas ${factor}: ${all} that can have partitions`)
-  const large = partitions.find(({ replicas }) => replicas.length > count)
+  const large = partitions.find(({ topic, replicas }) => replicasToKeep(topic, replicas.length) > count)
   if (factor === undefined && large)
     throw new UsageError(
       `topic ${large.topic} has ${large.replicas.length} replicas, but only ${count} brokers are left: add --replicas ${count}`,

@@ -13,6 +13,7 @@ import { describeQuorum, unregisterNode } from '../../../client/cluster-nodes.ts
 import { partitionsOf } from '../../../client/cluster-view.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { isTemporary } from '../../../client/retry.ts'
+import { replicasToKeep } from '../../../cluster/balance/goal.ts'
 import { PLANNER_CLIENT_ID, planAtOnce } from '../../../cluster/balance/plan.ts'
 import { isOnEveryBroker } from '../../../services/catalogue.ts'
 import { changeDrained, locate, readDrained } from '../../balance/brokers.ts'
@@ -125,7 +126,9 @@ export async function removeBrokers(
 /** Returns the number of partitions that some brokers have. Throws unless the others can take them all. */
 async function requireRoom(client: KafkaClient, ids: readonly number[]): Promise<number> {
   const { partitions, brokers } = await readRest(client, ids, 'remove')
-  const large = partitions.find(({ replicas }) => replicas.length > brokers.length)
+  const large = partitions.find(
+    ({ topic, replicas }) => replicasToKeep(topic, replicas.length) > brokers.length,
+  )
   if (large)
     throw new InputError(
       `topic ${large.topic} has ${large.replicas.length} replicas, and could keep only ${brokers.length}: add a broker first, or accept that with loggerhead cluster drain ${ids} --fewer-replicas`,
@@ -213,7 +216,9 @@ async function drain(
   options: DrainOptions,
 ): Promise<void> {
   const { partitions, brokers } = await readRest(client, ids, 'drain')
-  const large = partitions.find(({ replicas }) => replicas.length > brokers.length)
+  const large = partitions.find(
+    ({ topic, replicas }) => replicasToKeep(topic, replicas.length) > brokers.length,
+  )
   if (large && !options.fewerReplicas)
     throw new InputError(
       `topic ${large.topic} has ${large.replicas.length} replicas, and could keep only ${brokers.length}: add a broker first, or accept that with --fewer-replicas`,

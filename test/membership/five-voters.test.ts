@@ -1,0 +1,71 @@
+import { expect, test } from 'vitest'
+import { readHealth } from '../../src/cli/cluster-health.ts'
+import { removeBrokers } from '../../src/cli/commands/cluster/remove.ts'
+import { commitOffsets, fetchCommitted } from '../../src/client/group-offsets.ts'
+import { FindCoordinator } from '../../src/protocol/messages/find-coordinator.ts'
+import { InitProducerId } from '../../src/protocol/messages/init-producer-id.ts'
+import { runOnTerminal } from '../support/command-line.ts'
+import { SimulatedCluster } from '../support/simulated-cluster.ts'
+
+const FIVE = [1, 2, 3, 4, 5]
+const SETTINGS = { 'offsets.topic.num.partitions': 2, 'transaction.state.log.num.partitions': 5 }
+
+/** Grows a cluster in which a group has committed an offset. Only the new nodes list all five. */
+async function grow(cluster: SimulatedCluster): Promise<void> {
+  await cluster.createTopic('t', [[1, 2, 3]])
+  await commitOffsets(cluster.client, 'g', [{ topic: 't', partition: 0, offset: 7 }])
+  const voters = FIVE.map(id => `${id}@broker-${id}:9093`).join()
+  for (const id of [4, 5]) await cluster.start(id, { 'controller.quorum.voters': voters })
+  await cluster.pause(8_000)
+}
+
+async function initProducer(cluster: SimulatedCluster, transactionalId: string | null): Promise<number> {
+  const request = { keyType: 1, key: '', coordinatorKeys: [transactionalId ?? 'any'] }
+  const { coordinators } = await cluster.ask(3, FindCoordinator, request)
+  const init = { transactionalId, transactionTimeoutMs: 10_000 }
+  return (await cluster.ask(coordinators[0]!.nodeId, InitProducerId, init)).errorCode
+}
+
+const survivalOf = async ({ client }: SimulatedCluster) => (await readHealth(client)).survives
+
+test('three nodes that grow to five listed voters serve producers and groups after two failures', () =>
+  SimulatedCluster.play(async cluster => {
+    await grow(cluster)
+    await initProducer(cluster, 'before')
+    const before = await survivalOf(cluster)
+    const { assignments } = cluster.brokers.get(1)!.context.cluster
+    await assignments.reassign([{ topic: 't', partitionIndex: 0, nodes: FIVE }], {
+      allowsOtherFactor: true,
+      isByPerson: true,
+    })
+    await cluster.pause(2_000)
+    const after = await survivalOf(cluster)
+
+    for (const id of [1, 2]) cluster.hosts.get(id)!.kill()
+    await cluster.pause(3_000)
+    for (const id of [null, ...'abcde']) expect(await initProducer(cluster, id)).toBe(0)
+    await cluster.produce('t', ['record'])
+    expect(await fetchCommitted(cluster.client, 'g')).toMatchObject([{ offset: 7 }])
+    expect([before, after, await survivalOf(cluster)]).toEqual([
+      { failures: 1, ofMetadata: 2, limitedBy: ['t'] },
+      { failures: 2, ofMetadata: 2, limitedBy: [] },
+      { failures: 0, ofMetadata: 0, limitedBy: [] },
+    ])
+  }, SETTINGS))
+
+test('the five replicas of the coordinators do not keep the cluster from shrinking again', () =>
+  SimulatedCluster.play(async cluster => {
+    await grow(cluster)
+    const removal = runOnTerminal(terminal => removeBrokers(cluster.client, terminal, '4,5', { yes: true }))
+    expect(await removal).toMatchObject({ code: 0 })
+    expect(await survivalOf(cluster)).toEqual({ failures: 1, ofMetadata: 1, limitedBy: [] })
+  }, SETTINGS))
+
+test('a replication factor that the operator has chosen stays, and health names its topic', () =>
+  SimulatedCluster.play(
+    async cluster => {
+      await grow(cluster)
+      expect((await survivalOf(cluster))?.limitedBy).toEqual(['__consumer_offsets', 't'])
+    },
+    { ...SETTINGS, 'offsets.topic.replication.factor': 3 },
+  ))
