@@ -167,7 +167,12 @@ describe.skipIf(missing)('the Helm chart', { timeout: PATIENCE_MS }, () => {
     await kube.loggerhead('cluster', 'health', '-e')
   })
 
-  test('grows again with the old volume of a removed broker', () => losesNothing('again', () => kube.grow(4)))
+  test('grows again with the old volume of a removed broker, once its removal is cancelled', async () => {
+    await expect(kube.upgrade('--set=replicas=4')).rejects.toThrow('pre-upgrade hooks failed')
+    expect(lastCheck()).toMatch(/First run: loggerhead cluster remove --cancel 4$/)
+    await kube.loggerhead('cluster', 'remove', '--cancel', '4')
+    await losesNothing('again', () => kube.grow(4))
+  })
 
   test('keeps the volumes when it is uninstalled, and a new release has all data', async () => {
     await kube.helm('uninstall', 'loggerhead')

@@ -47,6 +47,7 @@ export interface ClusterOptions {
         | 'onMisfit'
         | 'peerMetadata'
         | 'isLost'
+        | 'isRemoved'
         | 'registrations'
         | 'directories'
       >

@@ -30,7 +30,7 @@ import { followUuid, uuidChanges } from './membership/cluster-uuid.ts'
 import { type MetadataReplica, Quorum } from './membership/quorum.ts'
 import { type OwnRegistration, Registration } from './membership/registration.ts'
 import { type LevelRange, OWN_LEVELS } from './metadata/feature-level.ts'
-import { ConfigResource, drainedOf, type Metadata, type TopicImage } from './metadata/metadata.ts'
+import { ConfigResource, drainedOf, isRemoved, type Metadata, type TopicImage } from './metadata/metadata.ts'
 import type { MetadataLog } from './metadata/metadata-log.ts'
 import { type BrokerImage, hasRole, type MetadataChange, NodeRole } from './metadata/metadata-records.ts'
 import { GapRecorder } from './partitions/gap-recorder.ts'
@@ -353,6 +353,7 @@ export class Cluster {
     this.metadata.replayAll(changes)
     this.metadata.place = place
     this.#quorum?.gossip.tryStart()
+    this.#quorum?.events.findRemoval()
     if (!this.#isOpen) return this.#followAsStranger(changes)
     const work = deleted.map(topic => {
       this.onTopicDeleted.notify(topic)
@@ -417,7 +418,9 @@ export class Cluster {
       return { nodeId, host, rack, isAlive: quorum!.isAlive(nodeId) }
     }).filter(({ nodeId }) => nodeId !== this.nodeId)
     const drained = drainedOf(this.metadata)
-    const isBroker = hasRole(this.#options.registration, NodeRole.BROKER)
+    // A controller that has removed itself stays in office until another one has taken over.
+    const isBroker =
+      hasRole(this.#options.registration, NodeRole.BROKER) && !isRemoved(this.metadata, this.nodeId)
     const elsewhere = directoriesOf(this.metadata)
     return {
       brokers: (isBroker ? [own, ...others] : others).map(one => ({
@@ -452,6 +455,7 @@ export class Cluster {
       logger,
       peerMetadata,
       isLost: isLostIn(metadata),
+      isRemoved: id => isRemoved(metadata, id),
       registrations: () => metadata.registrations,
       levels: () => peerLevelsOf(this.levels, metadata),
       throttle: new CopyThrottle({ nodeId, metadata, clock, balancerRate: () => balance().bytesPerSecond }),

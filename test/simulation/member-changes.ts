@@ -2,15 +2,15 @@
  * An operator who changes the members of a simulated cluster while its nodes fail: adds brokers, removes them
  * with `loggerhead cluster remove`, and exchanges voters.
  *
- * The operator trusts the command. As soon as it has succeeded, the machine may be gone with its disk.
+ * The operator trusts the command. As soon as it has succeeded, the machine may be gone with its disk. Or
+ * the broker starts once more before that, and must stay out.
  */
 import { pause } from '../../src/base/clock.ts'
 import type { Random } from '../../src/base/random.ts'
 import { removeBrokers } from '../../src/cli/commands/cluster/remove.ts'
-import type { KafkaClient } from '../../src/client/kafka-client.ts'
 import { movingIn } from '../../src/cluster/balance/balancer.ts'
 import { directoryOf } from '../../src/cluster/membership/quorum.ts'
-import type { Metadata } from '../../src/cluster/metadata/metadata.ts'
+import { isRemoved, type Metadata } from '../../src/cluster/metadata/metadata.ts'
 import { METADATA_TOPIC } from '../../src/protocol/internal/topic-names.ts'
 import { AddRaftVoter } from '../../src/protocol/messages/add-raft-voter.ts'
 import { RemoveRaftVoter } from '../../src/protocol/messages/remove-raft-voter.ts'
@@ -78,6 +78,7 @@ export class MemberChanges {
       if (!keepsFolder) node.host.loseDisk()
       await pause(this.#nodes.clock, fault.forMs)
       this.#setUp(node)
+      while (await this.#runRemove([node], true)) await pause(this.#nodes.clock, RETRY_MS)
     },
     death: async (node, fault) => {
       await this.#whenSetUp(node)
@@ -136,26 +137,33 @@ export class MemberChanges {
     node.mayBeOutdated = true
     for (;;) {
       const dead = [...this.#leaving].filter(one => one !== node && !one.isPresent)
-      const client = await this.#clients.connect('operator')
-      const { change } = node
-      const problem = await this.#runRemove(client, [node, ...dead])
-      this.#clients.end(client)
-      this.#simulation.note(`cluster remove ${node.id}: ${problem ?? 'OK'}`)
-      if (problem === undefined && node.change === change) {
+      const problem = await this.#runRemove([node, ...dead])
+      if (problem === undefined) {
         this.#checkRemoved(node)
-        if (this.#random.below(2) === 0) await pause(this.#nodes.clock, fault.forMs)
-        // A broker that starts again after its removal joins as a new one.
-        if (node.change === change) break
+        if (this.#random.below(2) === 0) await this.#linger(node, fault)
+        break
       }
       // An earlier attempt may have succeeded. A broker that is starting may be about to register.
-      const isUnknown =
-        problem?.includes(`there is no broker ${node.id}:`) && !this.#newest()?.findBroker(node.id)
-      if (isUnknown && (node.broker || !node.isPresent)) break
-      this.#unfinished.set(fault, problem ?? 'the broker has started again')
+      const metadata = this.#newest()
+      const isUnknown = problem.includes(`there is no broker ${node.id}:`) && !metadata?.findBroker(node.id)
+      if (isUnknown && (!node.isPresent || (metadata && isRemoved(metadata, node.id)))) break
+      this.#unfinished.set(fault, problem)
       await pause(this.#nodes.clock, RETRY_MS)
     }
     this.#leaving.delete(node)
     this.#takeAway(node)
+  }
+
+  /** Leaves a removed broker running for a while, and perhaps restarts it. */
+  async #linger(node: ClusterNode, { forMs }: Fault): Promise<void> {
+    const before = this.#newest()
+    const removedAt = before && !before.findBroker(node.id) ? before.place!.offset : Infinity
+    if (this.#random.below(2) === 0) this.#nodes.stop([node], true, 0)
+    await pause(this.#nodes.clock, forMs)
+    // The brokers that know of the removal may all be down by now.
+    const after = this.#newest()
+    if (after?.findBroker(node.id) && after.place!.offset >= removedAt)
+      this.#fail(`node ${node.id} was removed, but has registered again`)
   }
 
   /** Returns the newest metadata that a running broker has. */
@@ -175,16 +183,15 @@ export class MemberChanges {
   }
 
   /** Resolves with what has gone wrong, or with undefined. */
-  async #runRemove(client: KafkaClient, nodes: readonly ClusterNode[]): Promise<string | undefined> {
+  async #runRemove(nodes: readonly ClusterNode[], cancel = false): Promise<string | undefined> {
     const list = nodes.map(({ id }) => id).join()
-    try {
-      const { code, lines, notes } = await runOnTerminal(terminal =>
-        removeBrokers(client, terminal, list, { yes: true }),
-      )
-      return code === 0 ? undefined : [...lines, ...notes].join(' ')
-    } catch (error) {
-      return String(error)
-    }
+    const client = await this.#clients.connect('operator')
+    const problem = await runOnTerminal(terminal =>
+      removeBrokers(client, terminal, list, { yes: true, cancel }),
+    ).then(({ code, lines, notes }) => (code === 0 ? undefined : [...lines, ...notes].join(' ')), String)
+    this.#clients.end(client)
+    this.#simulation.note(`cluster remove ${cancel ? '--cancel ' : ''}${list}: ${problem ?? 'OK'}`)
+    return problem
   }
 
   /** Gives one node a vote, and takes that of another. Many requests are refused, and none is repeated. */

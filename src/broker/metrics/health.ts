@@ -110,7 +110,7 @@ function clusterHealthOf({ cluster, readiness }: ClusterParts): ClusterHealth | 
   return {
     hasController: controllerId >= 0,
     isRegistered,
-    waitsFor: readiness.reason,
+    waitsFor: cluster.quorum?.events.removal ?? readiness.reason,
     leaderless,
     partitions: metadata.partitionCount,
   }

@@ -9,7 +9,7 @@
  */
 
 import type { Cluster } from '../../cluster/cluster.ts'
-import { ConfigResource } from '../../cluster/metadata/metadata.ts'
+import { BROKER_LISTS, ConfigResource } from '../../cluster/metadata/metadata.ts'
 import type { Authorship, StoredConfigs } from '../../cluster/metadata/resource-configs.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { KeyStoreError } from '../../security/key-store/key-store-error.ts'
@@ -119,7 +119,10 @@ export class ConfigAlterations {
       present => {
         const wanted = operations
           ? applyOperations(present, operations, rules.findSetting)
-          : new Map(replacement!.map(({ name, value }): [string, string] => [name, value!]))
+          : new Map([
+              ...brokerListsOf(present),
+              ...replacement!.map(({ name, value }) => [name, value!] as const),
+            ])
         requireShort(wanted)
         altered = rules.parse(resourceName, wanted)
         return altered
@@ -199,6 +202,11 @@ export class ConfigAlterations {
     if (!/^[+-]?\d+$/.test(name)) refuse(`Node id must be an integer, but it is: ${name}`)
     if (name !== String(nodeId)) refuse(`Unexpected broker id, expected ${nodeId}, but received ${name}`)
   }
+}
+
+/** Returns the settings that outlast a replacement of all. Its sender does not mean to bring brokers back. */
+function brokerListsOf(present: Settings): [string, string][] {
+  return [...present].filter(([name]) => BROKER_LISTS.some(list => list === name))
 }
 
 function requireDistinct(entries: readonly { name: string }[]): void {

@@ -313,6 +313,13 @@ export const loggerheadSettings = {
       'Lets a node of a cluster become ready although it has lost its copy of a partition that has no leader. ' +
       'A rollout then goes on, and may delete the last copy.',
   }),
+  'loggerhead.removed.brokers': list('', {
+    pattern: { test: /^\d{1,10}$/, allowed: 'a list of ids of brokers' },
+    dynamic: true,
+    doc:
+      'Nodes that may not join the cluster again. Removing or unregistering a node adds it, and loggerhead cluster remove --cancel takes it out. ' +
+      'It counts only if it is set for all brokers of a running cluster.',
+  }),
   'loggerhead.request.block.ms': int(200, {
     min: 1,
     doc: 'Counts and logs each request that blocks the event loop for longer than this.',

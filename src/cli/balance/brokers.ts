@@ -1,6 +1,6 @@
 /**
  * Reads and changes what a plan must know of brokers beyond Kafka's metadata: their hosts, and which of them
- * are drained. Both are settings. Apache Kafka has neither, so its brokers count as separate hosts.
+ * are drained or removed. All are settings. Apache Kafka has none, so its brokers count as separate hosts.
  */
 import { alterConfigs, describeConfigs } from '../../client/admin/configs.ts'
 import { readFeature } from '../../client/admin/features.ts'
@@ -8,7 +8,7 @@ import type { ClusterNode } from '../../client/cluster-nodes.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
 import type { Broker } from '../../cluster/balance/layout.ts'
 import { FeatureLevel, LEVEL_FEATURE } from '../../cluster/metadata/feature-level.ts'
-import { DRAINED_BROKERS } from '../../cluster/metadata/metadata.ts'
+import { type BrokerList, DRAINED_BROKERS } from '../../cluster/metadata/metadata.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 
 const ALL_BROKERS = { type: 'broker', name: '' } as const
@@ -26,8 +26,12 @@ export function locate(client: KafkaClient, nodes: readonly ClusterNode[]): Prom
 /** Returns the brokers that shall have no replicas. Returns undefined if the cluster has no balancer. */
 export async function readDrained(client: KafkaClient): Promise<number[] | undefined> {
   const { level } = await client.retry(() => readFeature(client, LEVEL_FEATURE))
-  if (level < FeatureLevel.BALANCER) return undefined
-  const list = await readSetting(client, ALL_BROKERS.name, DRAINED_BROKERS)
+  return level < FeatureLevel.BALANCER ? undefined : readList(client, DRAINED_BROKERS)
+}
+
+/** Returns the ids in a list, as one broker knows them. The default is the controller. */
+export async function readList(client: KafkaClient, name: BrokerList, nodeId?: number): Promise<number[]> {
+  const list = await readSetting(client, ALL_BROKERS.name, name, nodeId)
   return (list.match(/\d+/g) ?? []).map(Number)
 }
 
@@ -36,18 +40,23 @@ export async function changeDrained(
   client: KafkaClient,
   operation: 'append' | 'subtract',
   ids: readonly number[],
+  lists: readonly BrokerList[] = [DRAINED_BROKERS],
 ): Promise<void> {
   if (ids.length === 0 || !(await readDrained(client))) return
-  const error = await alterConfigs(client, ALL_BROKERS, [
-    { operation, name: DRAINED_BROKERS, value: ids.join() },
-  ])
+  const changes = lists.map(name => ({ operation, name, value: ids.join() }))
+  const error = await alterConfigs(client, ALL_BROKERS, changes)
   if (error) throw error
 }
 
 /** Returns a setting of a broker. It is empty if it is not set, or if this user may not read it. */
-async function readSetting(client: KafkaClient, broker: string, name: string): Promise<string> {
+async function readSetting(
+  client: KafkaClient,
+  broker: string,
+  name: string,
+  nodeId?: number,
+): Promise<string> {
   try {
-    const [config] = await describeConfigs(client, { type: 'broker', name: broker }, [name])
+    const [config] = await describeConfigs(client, { type: 'broker', name: broker }, [name], nodeId)
     return config?.value ?? ''
   } catch (error) {
     if (error instanceof KafkaError && error.error === 'CLUSTER_AUTHORIZATION_FAILED') return ''

@@ -9,6 +9,8 @@ import { NodeClock } from '../../base/node/node-clock.ts'
 import { readQuorum } from '../../client/cluster-nodes.ts'
 import { ConnectionError } from '../../client/connection-error.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
+import { REMOVED_BROKERS } from '../../cluster/metadata/metadata.ts'
+import { readList } from '../balance/brokers.ts'
 import { type ClusterHealth, type LaggingReplica, readHealth, seeNodes } from '../cluster-health.ts'
 import {
   type ClusterOptions,
@@ -88,13 +90,24 @@ async function showCluster(client: KafkaClient, terminal: Terminal, options: Clu
     const inSync = partitions.filter(one => one.inSync.includes(id)).length
     return { id, host, port, rack, reachable, misses, leads, replicas, inSync }
   })
-  const value = { clusterId, controller, brokers, topics: topics.length, partitions: partitions.length }
+  const asked = nodes.find(({ isReached }) => isReached)
+  const listed = asked ? await readList(client, REMOVED_BROKERS, asked.nodeId) : []
+  const removed = listed.filter(id => !nodes.some(({ nodeId }) => nodeId === id))
+  const value = {
+    clusterId,
+    controller,
+    brokers,
+    removed,
+    topics: topics.length,
+    partitions: partitions.length,
+  }
   await printResult(terminal, options, value, () => [
     ...pairLines([
       ['CLUSTER', clusterId],
       ['CONTROLLER', controller < 0 ? { alert: 'none' } : controller],
       ['TOPICS', topics.length],
       ['PARTITIONS', partitions.length],
+      ...(removed.length > 0 ? [['REMOVED', namesText(removed)] as const] : []),
     ]),
     '',
     ...tableLines(

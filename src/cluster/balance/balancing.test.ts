@@ -12,7 +12,7 @@ import { unregisterNode } from '../../client/cluster-nodes.ts'
 import { createTopics } from '../../client/topics.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { FeatureLevel, LEVEL_FEATURE, OWN_LEVELS } from '../metadata/feature-level.ts'
-import { DRAINED_BROKERS, isReassigning, nodesOf } from '../metadata/metadata.ts'
+import { DRAINED_BROKERS, isReassigning, nodesOf, REMOVED_BROKERS } from '../metadata/metadata.ts'
 
 const QUICK = { 'loggerhead.balance.delay.ms': 500, 'loggerhead.balance.rebuild.ms': 2_000 }
 
@@ -144,6 +144,7 @@ test.each(['the controller', 'another one'])('a drained broker can be removed wh
     expect([...metadata.brokers.keys()].sort()).toEqual(others)
     expect(metadata.quorum!.voters.map(({ nodeId }) => nodeId).sort()).toEqual(others)
 
+    await setForAll(cluster, REMOVED_BROKERS, '')
     cluster.hosts.get(id)!.kill()
     await cluster.start(id)
     await cluster.until(() => metadata.findTopic('t')!.partitions.flatMap(nodesOf).includes(id))

@@ -15,7 +15,7 @@ import { MetadataVoters } from '../membership/metadata-voters.ts'
 import type { Quorum } from '../membership/quorum.ts'
 import { VoterChanges } from '../membership/voter-changes.ts'
 import { FeatureLevel } from '../metadata/feature-level.ts'
-import type { Metadata, TopicImage } from '../metadata/metadata.ts'
+import { DRAINED_BROKERS, listOnlyIn, type Metadata, type TopicImage } from '../metadata/metadata.ts'
 import type { MetadataChange, ReplicaImage } from '../metadata/metadata-records.ts'
 import type { Partitions } from '../partitions/partitions.ts'
 import { findBestCopy } from '../repair/best-copy.ts'
@@ -263,7 +263,7 @@ export class Assignments {
     }
   }
 
-  /** Forgets a broker that is drained, or gone for good. It must have no replicas any more. */
+  /** Removes a broker that is drained, or gone for good. It must have no replicas any more. */
   async unregister(nodeId: number): Promise<void> {
     const { change, metadata } = this.#options
     await change(() => {
@@ -290,14 +290,10 @@ export class Assignments {
     })
   }
 
-  /**
-   * Forgets a node without partitions, even if it runs. It must first say that it will not register again.
-   */
+  /** Removes a node without partitions, even if it runs. */
   async #dismiss(nodeId: number): Promise<void> {
     const { metadata, change } = this.#options
-    await change(() => ({ changes: this.#controller.setDrained(nodeId, true), result: undefined }))
-    const agrees = () => !this.#isAlive(nodeId) || metadata.findBroker(nodeId)?.isDrained !== false
-    await this.voterChanges.until(agrees, DISMISSAL_MS, `node ${nodeId} does not answer`)
+    await change(() => ({ changes: listOnlyIn(metadata, nodeId, DRAINED_BROKERS), result: undefined }))
     await this.unregister(nodeId)
     // The operator stops the node next.
     const hasVote = () => this.voterChanges.votes(nodeId) || this.#controller.votesEverywhere(nodeId)

@@ -10,13 +10,13 @@ import { placerOf, requireKnownNodes } from '../controller/placement.ts'
 import { abandonLost, nextStep, reassign, replaceLost } from '../controller/reassignment.ts'
 import { FeatureLevel } from '../metadata/feature-level.ts'
 import {
-  ConfigResource,
-  DRAINED_BROKERS,
   drainedOf,
   goalOf,
   isReassigning,
+  listOnlyIn,
   type Metadata,
   nodesOf,
+  REMOVED_BROKERS,
   type TopicImage,
 } from '../metadata/metadata.ts'
 import type { MetadataChange, ReplicaImage } from '../metadata/metadata-records.ts'
@@ -75,7 +75,7 @@ export class ReplicaController {
       )
     if (nodes === null && !isReassigning(image)) throw new KafkaError('NO_REASSIGNMENT_IN_PROGRESS')
     const wanted = nodes ?? image.previous
-    if (nodes) requireKnownNodes(nodes, place)
+    requireKnownNodes(wanted, place) // a broker that had the partition before may have been removed
     const goal = goalOf(image)
     if (
       this.#everywhere.includes(name) &&
@@ -200,17 +200,17 @@ export class ReplicaController {
     ]
   }
 
-  /** Returns the changes that forget a broker. Throws if it has replicas, or runs and is not drained. */
+  /** Returns the changes that remove a broker. Throws if it has replicas, or runs and is not drained. */
   unregister(nodeId: number, isAlive: (nodeId: number) => boolean): MetadataChange[] {
-    const broker = this.#metadata.findBroker(nodeId)
-    if (!broker)
+    if (!this.#metadata.findBroker(nodeId))
       throw new KafkaError('BROKER_ID_NOT_REGISTERED', `Broker ID ${nodeId} is not currently registered`)
-    if (isAlive(nodeId) && !broker.isDrained)
-      throw new KafkaError('INVALID_REQUEST', `broker ${nodeId} is running, and would register again`)
+    if (isAlive(nodeId) && !drainedOf(this.#metadata).includes(nodeId))
+      throw new KafkaError('INVALID_REQUEST', `broker ${nodeId} is running: drain it or stop it first`)
     let count = this.#metadata.counts.byBroker.get(nodeId) ?? 0
     for (const { partitions } of this.#topicsEverywhere())
       count -= partitions.filter(image => nodesOf(image).includes(nodeId)).length
-    if (count === 0) return [{ type: 'broker', nodeId, value: null }, ...this.setDrained(nodeId, false)]
+    if (count === 0)
+      return [{ type: 'broker', nodeId, value: null }, ...listOnlyIn(this.#metadata, nodeId, REMOVED_BROKERS)]
     const text = `broker ${nodeId} still has replicas of ${count} partitions. Move them to other brokers first.`
     throw new KafkaError('INVALID_REQUEST', text)
   }
@@ -223,16 +223,5 @@ export class ReplicaController {
 
   #topicsEverywhere(): TopicImage[] {
     return this.#everywhere.flatMap(name => this.#metadata.findTopic(name) ?? [])
-  }
-
-  /** Returns the change that drains a broker, or after which a broker with this id gets replicas again. */
-  setDrained(nodeId: number, isDrained: boolean): MetadataChange[] {
-    const drained = drainedOf(this.#metadata)
-    if (drained.includes(nodeId) === isDrained) return []
-    const value = new Map(this.#metadata.configsOf(ConfigResource.BROKER, ''))
-    const ids = isDrained ? [...drained, nodeId] : drained.filter(id => id !== nodeId)
-    if (ids.length > 0) value.set(DRAINED_BROKERS, ids.join())
-    else value.delete(DRAINED_BROKERS)
-    return [{ type: 'config', resourceType: ConfigResource.BROKER, resourceName: '', value }]
   }
 }

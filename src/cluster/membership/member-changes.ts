@@ -39,7 +39,7 @@ export interface MemberChangesOptions {
   peers: Peers
   voters: () => MetadataVoters
   voterChanges: VoterChanges
-  /** Lets a running node agree to its removal, and then forgets the node. */
+  /** Removes a node, even if it runs. */
   unregister: (nodeId: number) => Promise<void>
   /** Appends changes to the metadata log. Rejects if this broker is not the controller. */
   change: <T>(decide: () => { changes: readonly MetadataChange[]; result: T }) => Promise<T>

@@ -24,6 +24,7 @@ import {
   drainedOf,
   goalOf,
   isReassigning,
+  isRemoved,
   type Metadata,
   nodesOf,
   type TopicImage,
@@ -236,10 +237,12 @@ export class MetadataVoters {
         ? []
         : this.#candidateOf(id, registration)
     })
+    // A removed node observes while it is connected. So it learns of its removal, and of the end of it.
+    const isGuest = (id: number) => !ids.has(id) && (isObserving(image, id) || isRemoved(metadata, id))
     const listed = Math.max(0, ...Array.from(registrations.values(), one => one.listedVoters))
     return followMembers(image, {
       voters: chooseVoters(image, { candidates, leaderId: nodeId, chosen: this.chosen, listed }),
-      nodes: [...ids, ...[...quorum.introduced.keys()].filter(id => !ids.has(id) && isObserving(image, id))],
+      nodes: [...ids, ...[...quorum.introduced.keys()].filter(isGuest)],
       canJoin: id => this.nameOf(id) !== undefined,
       isHurt: one => this.#isLost(one),
       directoryOn: id => this.directoryOn(id),

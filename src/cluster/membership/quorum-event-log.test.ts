@@ -24,7 +24,15 @@ function start() {
   const state = { hasJoined: false, reached: 1 }
   const reach = () => ({ reached: state.reached, all: 3 })
   const hasJoined = () => state.hasJoined
-  const events = new QuorumEventLog({ nodeId: 1, leaders, clock, logger, reach, hasJoined })
+  const events = new QuorumEventLog({
+    nodeId: 1,
+    leaders,
+    clock,
+    logger,
+    reach,
+    hasJoined,
+    isRemoved: () => false,
+  })
   const lose = () => {
     const led = leaders.ledBy(2).map(({ group }) => group)
     leaders.forget(2)

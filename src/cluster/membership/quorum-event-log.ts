@@ -29,6 +29,7 @@ export interface QuorumEventLogOptions {
   reach: () => { readonly reached: number; readonly all: number }
   /** Returns whether this broker has metadata. The others can add it at any time while it waits. */
   hasJoined: () => boolean
+  isRemoved: (nodeId: number) => boolean
 }
 
 export class QuorumEventLog {
@@ -38,6 +39,8 @@ export class QuorumEventLog {
   #canReport = false
   /** Whether the log says that there is no controller. */
   #hasOutage = false
+  /** Whether the log says that this node was removed. */
+  #hasRemoval = false
   #hasEnded = false
   /** Returns whether a partition still exists. */
   isListed: (group: LogIdentity) => boolean = () => true
@@ -46,6 +49,7 @@ export class QuorumEventLog {
     this.#options = options
     this.#after(START_PATIENCE_MS, () => {
       this.#canReport = true
+      this.findRemoval()
       if (this.#waitsFor !== undefined) this.#reportWaiting()
       else if (this.#controllerId === undefined) this.#reportOutage()
     })
@@ -53,8 +57,24 @@ export class QuorumEventLog {
 
   /** The reason why this broker has not finished its start, as the log words it. */
   get obstacle(): string {
+    if (this.removal) return this.removal
     if (this.#waitsFor !== undefined && !this.#options.hasJoined()) return this.#waitsFor
     return this.#controllerId === undefined ? this.#outage.text : 'this node catches up with the controller'
+  }
+
+  /** The text for the operator if this node was removed. Otherwise undefined. */
+  get removal(): string | undefined {
+    const { nodeId, isRemoved } = this.#options
+    if (!isRemoved(nodeId)) return undefined
+    return `node ${nodeId} was removed from the cluster. Stop it, or let it join again: loggerhead cluster remove --cancel ${nodeId}`
+  }
+
+  /** Called when the metadata has changed. Right after a start, it may have a removal that is long over. */
+  findRemoval(): void {
+    if (!this.#canReport || this.#hasEnded) return
+    const { removal } = this
+    if (removal && !this.#hasRemoval) this.#options.logger.warn({ event: 'node-removed' }, removal)
+    this.#hasRemoval = removal !== undefined
   }
 
   /** Writes no more lines. */

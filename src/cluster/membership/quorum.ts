@@ -50,6 +50,8 @@ export interface QuorumOptions
   mayFound: boolean
   /** Returns the nodes that the metadata lists. */
   registrations: () => ReadonlyMap<number, BrokerImage>
+  /** Returns whether the metadata says that an operator has removed a node. */
+  isRemoved: (nodeId: number) => boolean
   peerMetadata: PeerMetadata
   /** Returns whether the metadata says that a voter of a partition no longer votes. */
   isLost: (group: LogIdentity, voter: ReplicaId) => boolean
@@ -342,6 +344,12 @@ export class Quorum {
   /** The number of nodes that the settings of this one list. */
   get listedVoters(): number {
     return this.#options.servers.length
+  }
+
+  /** Whether this node knows no other voter on the metadata. */
+  get votesAlone(): boolean {
+    const { id, voters } = this.#metadata!
+    return voters.members.every(one => one === id)
   }
 
   /** Id of the controller, or −1 if none is known. */

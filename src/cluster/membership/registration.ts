@@ -1,6 +1,8 @@
 /**
  * Registers this broker in the metadata, with its addresses, its log directories and its feature levels. On
  * the controller, also registers the others.
+ *
+ * Invariant: a removed node is not registered again, so it gets neither replicas nor a vote.
  */
 import type { Logger } from '../../base/logger.ts'
 import type { Random } from '../../base/random.ts'
@@ -11,7 +13,7 @@ import { newUuid } from '../../protocol/uuid.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { Location } from '../controller/placement.ts'
 import { LEVEL_FEATURE, type LevelRange, levelsOf, registeredLevels } from '../metadata/feature-level.ts'
-import { drainedOf, type Metadata } from '../metadata/metadata.ts'
+import { isRemoved, type Metadata } from '../metadata/metadata.ts'
 import type { BrokerImage, MetadataChange } from '../metadata/metadata-records.ts'
 import type { Quorum } from './quorum.ts'
 
@@ -23,7 +25,6 @@ export type OwnRegistration = Omit<
   | 'incarnationId'
   | 'presentDirectories'
   | 'lostReplicas'
-  | 'isDrained'
   | 'peerAddress'
   | 'listedVoters'
 >
@@ -54,7 +55,6 @@ export class Registration {
   #incarnationId: string
   #registered = Promise.withResolvers<void>()
   #isAwaited = true
-  #wasRegistered = false
 
   constructor(options: RegistrationOptions) {
     this.#options = options
@@ -94,16 +94,9 @@ export class Registration {
       incarnationId: this.#incarnationId,
       presentDirectories: online.length === directories.length ? ids(directories) : [],
       lostReplicas: this.#options.lostReplicas(),
-      isDrained: this.#isDrained,
       peerAddress: quorum?.ownAddress ?? null,
       listedVoters: quorum?.listedVoters ?? 0,
     }
-  }
-
-  /** Whether this process was registered, and is drained now or has been removed. */
-  get #isDrained(): boolean {
-    const { metadata, nodeId } = this.#options
-    return this.#wasRegistered && (drainedOf(metadata).includes(nodeId) || !metadata.findBroker(nodeId))
   }
 
   /** Called when the metadata has a new registration of some broker. */
@@ -112,8 +105,6 @@ export class Registration {
     if (value?.incarnationId !== this.#incarnationId) return
     this.#registered.resolve()
     this.#isAwaited = false
-    this.#wasRegistered = true
-    if (value.isDrained !== this.#isDrained) this.announce()
   }
 
   /** Registers this broker in another way, for example because its ports are known now. */
@@ -141,8 +132,11 @@ export class Registration {
     if (!quorum) return
     const all = new Map([...quorum.introduced].map(([id, { registration }]) => [id, registration]))
     all.set(nodeId, this.image)
+    // A removed node votes alone if an operator has recovered the cluster from its folder.
+    const mayRegister = (id: number) => !isRemoved(metadata, id) || (id === nodeId && quorum.votesAlone)
+    const admitted = () => new Map([...all].filter(([id]) => mayRegister(id)))
     // If this broker is no longer the controller, the next one registers all.
-    change(() => registerBrokers(metadata, all, quorum.firstLevel))
+    change(() => registerBrokers(metadata, admitted(), quorum.firstLevel))
       .then(followBrokers)
       .catch(() => {})
   }
@@ -180,8 +174,7 @@ function registerBrokers(
     const isKnown = known !== undefined && bytesOf(known).equals(bytesOf(value))
     // A broker that is too old for the cluster notices that itself, and stops.
     const fits = levelsOf(value).newest >= metadata.featureLevel
-    const wasRemoved = known === undefined && value.isDrained
-    if (!isKnown && fits && !wasRemoved) changes.push({ type: 'broker', nodeId, value })
+    if (!isKnown && fits) changes.push({ type: 'broker', nodeId, value })
   }
   return changes
 }

@@ -57,11 +57,12 @@ async function deleteAndForget(cluster: SimulatedCluster): Promise<void> {
   }
 }
 
-/** Removes broker 4, and returns a function that prepares its return. */
+/** Removes broker 4 and cancels that. Returns a function that prepares its return. */
 async function remove(cluster: SimulatedCluster): Promise<() => void> {
   await stop(cluster, 4)
   await cluster.pause(1_000)
   await controllerOf(cluster).assignments.unregister(4)
+  await controllerOf(cluster).admin.alterConfigs(ConfigResource.BROKER, '', () => new Map(), false)
   return () => {}
 }
 
@@ -91,7 +92,7 @@ test.each([
   }),
 )
 
-test('a removed broker joins again at once while the others have all later records', () =>
+test('a broker whose removal was cancelled joins again at once while the others have all later records', () =>
   SimulatedCluster.playOn(CLEANING, async cluster => {
     await remove(cluster)
     await cluster.createTopic('t', [[1, 2, 3]])

@@ -59,9 +59,37 @@ export const ConfigResource = {
 /** The setting of all brokers that lists those which shall have no replicas. */
 export const DRAINED_BROKERS = 'loggerhead.drained.brokers'
 
+/** The setting of all brokers that lists the nodes which must not register again. */
+export const REMOVED_BROKERS = 'loggerhead.removed.brokers'
+
+export const BROKER_LISTS = [DRAINED_BROKERS, REMOVED_BROKERS] as const
+export type BrokerList = (typeof BROKER_LISTS)[number]
+
 /** Returns the ids of the brokers that shall have no replicas. */
 export function drainedOf(metadata: Metadata): number[] {
-  const list = metadata.configsOf(ConfigResource.BROKER, '').get(DRAINED_BROKERS) ?? ''
+  return listedIn(metadata, DRAINED_BROKERS)
+}
+
+/** Returns whether an operator has removed a node. Listing one that is registered has no effect. */
+export function isRemoved(metadata: Metadata, nodeId: number): boolean {
+  return !metadata.findBroker(nodeId) && listedIn(metadata, REMOVED_BROKERS).includes(nodeId)
+}
+
+/** Returns the change after which a node is in one of the two lists, and not in the other. */
+export function listOnlyIn(metadata: Metadata, nodeId: number, list: BrokerList): MetadataChange[] {
+  if (metadata.featureLevel < FeatureLevel.BALANCER) return []
+  const value = new Map(metadata.configsOf(ConfigResource.BROKER, ''))
+  for (const name of BROKER_LISTS) {
+    const ids = listedIn(metadata, name).filter(id => id !== nodeId)
+    if (name === list) ids.push(nodeId)
+    if (ids.length > 0) value.set(name, ids.join())
+    else value.delete(name)
+  }
+  return [{ type: 'config', resourceType: ConfigResource.BROKER, resourceName: '', value }]
+}
+
+function listedIn(metadata: Metadata, name: BrokerList): number[] {
+  const list = metadata.configsOf(ConfigResource.BROKER, '').get(name) ?? ''
   return metadata.featureLevel < FeatureLevel.BALANCER ? [] : (list.match(/\d+/g) ?? []).map(Number)
 }
 

@@ -154,8 +154,7 @@ export const BrokerMetadataValue = message('BrokerMetadataValue', {
     listedVoters: int32.default(0).tagged(10),
     /** The settings that must agree, unless they have their defaults. Null for an earlier build. */
     settings: arrayOf({ name: string, value: string }).nullable().default(null).tagged(12),
-    /** Whether the process knows that it is drained. Once it is unregistered, it is not registered again. */
-    isDrained: bool.default(false).tagged(6),
+    // Stored records may have tag 6, which must get no new meaning.
   },
 })
 

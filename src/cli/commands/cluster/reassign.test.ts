@@ -127,6 +127,8 @@ test('remove empties brokers, running or dead, and the cluster forgets them', {
     .toEqual([1, 2, 3])
   expect((await places('orders'))[0]!.toSorted()).toEqual([1, 2, 3])
   expect((await cli('consume orders --exit')).lines).toEqual(['kept'])
+  expect(await cli('cluster remove --cancel 4')).toMatchObject({ code: 0 })
+  await expect.poll(async () => (await json('cluster info')).removed).toEqual([5])
 })
 
 test('a majority of the voters may be stopped as soon as remove has ended', { tags: 'system' }, async () => {

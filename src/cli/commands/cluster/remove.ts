@@ -1,5 +1,5 @@
 /**
- * `loggerhead cluster remove`: lets the cluster empty a broker and forget it. `cluster drain` and `cluster
+ * `loggerhead cluster remove`: lets the cluster empty a broker and keep it out. `cluster drain` and `cluster
  * unregister` are these two steps one by one. They use only Kafka's protocol, and the operator stops the
  * broker between them.
  *
@@ -15,6 +15,7 @@ import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { isTemporary } from '../../../client/retry.ts'
 import { replicasToKeep } from '../../../cluster/balance/goal.ts'
 import { PLANNER_CLIENT_ID, planAtOnce } from '../../../cluster/balance/plan.ts'
+import { BROKER_LISTS } from '../../../cluster/metadata/metadata.ts'
 import { isOnEveryBroker } from '../../../services/catalogue.ts'
 import { changeDrained, locate, readDrained } from '../../balance/brokers.ts'
 import { Leaderless } from '../../balance/leaderless.ts'
@@ -48,15 +49,19 @@ To remove broker 4, whether it runs or not:
 The same in steps:
   loggerhead cluster drain 4
   (stop the broker)
-  loggerhead cluster unregister 4`
+  loggerhead cluster unregister 4
+
+To let a broker with this id join again:
+  loggerhead cluster remove --cancel 4`
 
 export function registerRemoval(cluster: Command, terminal: Terminal): void {
   clusterAction(
     terminal,
     cluster
       .command('remove')
-      .description('move all partitions away from brokers, and let the cluster forget these brokers')
+      .description('move all partitions away from brokers, and keep these brokers out of the cluster')
       .argument('<ids>', 'the ids of the brokers, separated by commas')
+      .option('--cancel', 'let these brokers join again')
       .option('--yes', 'do not ask')
       .addHelpText('after', examples),
     removeBrokers,
@@ -73,7 +78,7 @@ export function registerRemoval(cluster: Command, terminal: Terminal): void {
       .addHelpText('after', examples),
   ).action((list: string, options: DrainOptions) =>
     withClient({ ...options, clientId: PLANNER_CLIENT_ID }, terminal, client =>
-      (options.cancel ? cancelDrain : drain)(client, terminal, parseList(list, 'broker'), options),
+      (options.cancel ? cancel : drain)(client, terminal, parseList(list, 'broker'), options),
     ),
   )
   clusterAction(
@@ -93,9 +98,10 @@ export async function removeBrokers(
   client: KafkaClient,
   terminal: Terminal,
   list: string,
-  options: PlanOptions,
+  options: PlanOptions & { cancel?: boolean },
 ): Promise<void> {
   const ids = parseList(list, 'broker')
+  if (options.cancel) return cancel(client, terminal, ids, options)
   const drained = await readDrained(client)
   if (!drained)
     throw new InputError(
@@ -120,7 +126,9 @@ export async function removeBrokers(
   )
   await printOutcomes(terminal, options, outcomes, { kind: 'broker', done: 'OK' })
   if (!options.json && outcomes.some(({ error }) => !error))
-    terminal.note('Stop a removed broker if it still runs. If it starts again, it joins as a new one.')
+    terminal.note(
+      `Stop a removed broker if it still runs. Its id stays out of the cluster until you run loggerhead cluster remove --cancel ${ids}`,
+    )
 }
 
 /** Returns the number of partitions that some brokers have. Throws unless the others can take them all. */
@@ -174,7 +182,7 @@ async function whenEmpty(client: KafkaClient, terminal: Terminal, ids: readonly 
   return false
 }
 
-/** Unregisters a broker that is empty. One that runs may need a moment to learn that it is drained. */
+/** Unregisters a broker that is empty. Its last moves may need a moment to end. */
 async function unregisterDrained(client: KafkaClient, id: number) {
   const pauses = client.pauses()
   for (;;) {
@@ -229,8 +237,9 @@ async function drain(
     terminal.note(`to remove broker ${id}, stop it, and run loggerhead cluster unregister ${id}`)
 }
 
-async function cancelDrain(client: KafkaClient, terminal: Terminal, ids: number[], options: DrainOptions) {
-  if (!options.dry) await changeDrained(client, 'subtract', ids)
+/** Lets brokers have partitions again, however far their removal has come. */
+async function cancel(client: KafkaClient, terminal: Terminal, ids: number[], options: DrainOptions) {
+  if (!options.dry) await changeDrained(client, 'subtract', ids, BROKER_LISTS)
   const outcomes = ids.map(name => ({ name, error: undefined }))
   await printOutcomes(terminal, options, outcomes, { kind: 'broker', done: 'OK' })
 }
@@ -274,7 +283,7 @@ async function unregister(
     )
   if (client.view.brokers.has(id))
     throw new InputError(
-      `broker ${id} is running, and would register again: stop it, and wait until loggerhead cluster info shows it as unreachable`,
+      `broker ${id} is running: stop it, and wait until loggerhead cluster info shows it as unreachable`,
     )
   const notes = [`Broker ${id} has no partitions. Delete its folder before you use its id again.`]
   if (!(await isConfirmed(terminal, options, notes, `Unregister broker ${id}?`))) return
