@@ -1,7 +1,7 @@
 /**
  * Checks the health of a cluster. A cluster is healthy if it has a controller, every node can be reached,
  * also by the others, no disk is full, and every partition has a leader and all its replicas in sync and
- * undamaged.
+ * undamaged. No other cluster may run under its id.
  *
  * A partition below min.insync.replicas refuses producers with acks=all. A follower lags if its broker can be
  * reached, but it has not caught up with the leader for some time.
@@ -9,7 +9,7 @@
 import { pause } from '../base/clock.ts'
 import { readTopicSetting } from '../client/admin/configs.ts'
 import { sizesOn, storageProblemsOn } from '../client/admin/log-dirs.ts'
-import { type Member, readMembers } from '../client/cluster-members.ts'
+import { type Member, readMembers, readTwins } from '../client/cluster-members.ts'
 import {
   type ClusterNode,
   listNodes,
@@ -21,6 +21,7 @@ import type { PartitionView, TopicView } from '../client/cluster-view.ts'
 import { ConnectionError } from '../client/connection-error.ts'
 import type { KafkaClient } from '../client/kafka-client.ts'
 import { keyOf, type TopicPartition } from '../client/topic-partition.ts'
+import type { Twin } from '../cluster/links/peer-admission.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { locate } from './balance/brokers.ts'
 import { replicaWarnings, voterWarnings } from './replica-warnings.ts'
@@ -56,6 +57,8 @@ export interface ClusterHealth {
   readonly damaged: readonly { readonly broker: number; readonly partition: string }[]
   /** The log directories that refuse producers for lack of space. */
   readonly fullDisks: readonly { readonly broker: number; readonly directory: string }[]
+  /** The nodes of other clusters that have the same cluster id. */
+  readonly twins: readonly Twin[]
 }
 
 export interface LaggingReplica {
@@ -107,14 +110,15 @@ export async function readHealth(client: KafkaClient): Promise<ClusterHealth> {
   )
   const controller = quorum?.leader ?? client.view.controllerId
   const { fullDisks, storeWarnings } = await readStorage(client, nodes)
-  const problems = [unreachable, brokenLinks, leaderless, short, lagging, damaged, fullDisks].flat().length
+  const twins = await findTwins(client, nodes)
+  const problems = [unreachable, brokenLinks, leaderless, short, lagging, damaged, fullDisks, twins].flat()
   const hosts = await readHosts(client, nodes)
   const voters = quorum?.nodes.flatMap(({ id, role }) => (role === 'observer' ? [] : id)) ?? []
   const isWorking = (id: number) => isReached(id) && !fullDisks.some(({ broker }) => broker === id)
   const needsMajority = (await readMembers(await client.toAny())).length > 0
   const survives = survivalOf({ voters, topics, isWorking, minInSyncOf, needsMajority })
   return {
-    healthy: controller >= 0 && problems === 0,
+    healthy: controller >= 0 && problems.length === 0,
     controller,
     brokers: nodes.map(({ nodeId }) => nodeId),
     survives: quorum || controller < 0 ? survives : null,
@@ -129,6 +133,7 @@ export async function readHealth(client: KafkaClient): Promise<ClusterHealth> {
     lagging,
     damaged,
     fullDisks,
+    twins,
   }
 }
 
@@ -159,6 +164,20 @@ async function readStorage(client: KafkaClient, nodes: readonly SeenNode[]) {
   )
   storeWarnings.push(...new Set(all.flatMap(one => one.warnings)))
   return { fullDisks, storeWarnings }
+}
+
+/** Asks every broker, because perhaps only one has an address of the other cluster in its settings. */
+async function findTwins(client: KafkaClient, nodes: readonly SeenNode[]): Promise<Twin[]> {
+  const asked = nodes.map(async ({ nodeId, isReached }) => {
+    try {
+      return isReached ? await readTwins(await client.toBroker(nodeId)) : []
+    } catch (error) {
+      if (error instanceof ConnectionError) return []
+      throw error
+    }
+  })
+  const all = (await Promise.all(asked)).flat()
+  return [...new Map(all.map(twin => [twin.nodeId, twin])).values()]
 }
 
 /** Returns the host of each node, or an empty text if it does not tell. */

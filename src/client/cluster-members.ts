@@ -32,9 +32,19 @@ export async function describeMembers(
 
 /** Returns the members that a broker knows, or none if it does not tell them. */
 export async function readMembers(connection: BrokerConnection): Promise<Member[]> {
-  if (!connection.supports(DescribeCluster)) return []
-  const request = { includeClusterAuthorizedOperations: false, includeMembers: true }
-  const { errorCode, errorMessage, members } = await connection.request(DescribeCluster, request)
-  requireSuccess(errorCode, errorMessage)
+  const { members } = await describe(connection)
   return members.map(({ brokerId: id, ...member }) => ({ id, ...member }))
+}
+
+/** Returns the nodes of other clusters with the same cluster id that a broker has just met. */
+export async function readTwins(connection: BrokerConnection) {
+  return (await describe(connection)).twins
+}
+
+async function describe(connection: BrokerConnection) {
+  if (!connection.supports(DescribeCluster)) return { members: [], twins: [] }
+  const request = { includeClusterAuthorizedOperations: false, includeMembers: true }
+  const answer = await connection.request(DescribeCluster, request)
+  requireSuccess(answer.errorCode, answer.errorMessage)
+  return answer
 }

@@ -44,6 +44,7 @@ export const describeCluster = handler(DescribeCluster, {
       members: request.includeMembers
         ? membersOf(cluster, isAllowedOnCluster(context, Operation.DESCRIBE))
         : [],
+      twins: request.includeMembers ? (cluster.quorum?.twins.all ?? []) : [],
     }
   },
 })

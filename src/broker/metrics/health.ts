@@ -62,6 +62,7 @@ export function healthOf(
     ...damageChecks(parts.directories),
     ...journalChecks(parts.directories),
     ...warning('records', findLosses(parts.cluster.partitions)),
+    ...warning('cluster id', parts.cluster.quorum?.twins.problem),
     ...warning('settings', parts.agreement.problem),
     ...warning('clock', parts.time.problem),
   ]

@@ -9,6 +9,7 @@ import { NodeClock } from '../../base/node/node-clock.ts'
 import { readQuorum } from '../../client/cluster-nodes.ts'
 import { ConnectionError } from '../../client/connection-error.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
+import { TWIN_REMEDY, twinText } from '../../cluster/membership/twins.ts'
 import { REMOVED_BROKERS } from '../../cluster/metadata/metadata.ts'
 import { readList } from '../balance/brokers.ts'
 import { type ClusterHealth, type LaggingReplica, readHealth, seeNodes } from '../cluster-health.ts'
@@ -152,10 +153,12 @@ async function showHealth(terminal: Terminal, options: HealthOptions): Promise<v
       ['LAGGING', problems(health.lagging.map(laggingText))],
       ['DAMAGED', problems(health.damaged.map(({ partition, broker }) => `${partition} on ${broker}`))],
       ['FULL DISKS', problems(health.fullDisks.map(({ directory, broker }) => `${directory} on ${broker}`))],
+      ['CLUSTER ID CONFLICT', problems(health.twins.map(twinText))],
     ]),
   )
   printWarnings(terminal, health.warnings)
   if (health.fullDisks.length > 0 && !options.json) terminal.note(FULL_DISK)
+  if (health.twins.length > 0 && !options.json) terminal.note(TWIN_REMEDY)
   for (const line of options.json ? [] : remediesOf(health)) terminal.note(line)
   if (!healthy) terminal.exit(1)
 }

@@ -11,7 +11,8 @@
  *   metadata name it, because that name is random too.
  *
  * Of two brokers that disagree, neither knows who has the wrong folder. So a broker gives up only while it
- * starts, and only if a majority of all brokers has proved to belong to one other cluster.
+ * starts, and only if a majority of all brokers has proved to belong to one other cluster. Even then it
+ * goes on if its own voters are a majority without those brokers, as after the removal of its founders.
  */
 import { type ClusterIdentity, describeCluster } from '../../base/cluster-identity.ts'
 import type { ReplicaId, Voters } from '../raft/voters.ts'
@@ -36,6 +37,12 @@ export interface PeerClaim {
   readonly findsForeign?: boolean
 }
 
+/** A node of another cluster that has the same cluster id. */
+export interface Twin {
+  readonly nodeId: number
+  readonly clusterUuid: string | null
+}
+
 export interface PeerAdmissionOptions {
   clusterId: ClusterId
   /** The log directories of this broker, for messages. */
@@ -44,6 +51,10 @@ export interface PeerAdmissionOptions {
   brokers: () => number
   /** Returns this broker's replica of the metadata log. */
   metadata: () => { readonly id: ReplicaId; readonly voters: Voters }
+  /** Returns whether the cluster of this broker's folders can go on without some nodes. */
+  canDoWithout?: (nodeIds: readonly number[]) => boolean
+  /** Called whenever a twin has proved the secret. */
+  onTwin?: (twin: Twin) => void
   /** Called with the text for the operator if a majority belongs to another cluster. */
   onOutvoted: (text: string) => void
 }
@@ -139,9 +150,29 @@ export class PeerAdmission {
     if (refusal === null && !this.#isNew && !claim.folder?.isNew) this.#members.add(nodeId)
     else this.#members.delete(nodeId)
     if (!this.isForeign(claim)) return refusal
-    const majority = this.#findMajority(other => this.isForeign(other))
-    if (majority) this.#options.onOutvoted(this.#describeOutvoted(majority))
+    this.noteForeign(claim)
+    this.checkOutvoted()
     return `${refusal}, as ${this.#roots} does. The broker with the wrong folder must start with an empty one`
+  }
+
+  /** Calls `onOutvoted` if this broker should give up. */
+  checkOutvoted(): void {
+    const majority = this.#findMajority(other => this.isForeign(other))
+    if (majority && !this.#options.canDoWithout?.(majority.map(one => one.nodeId)))
+      this.#options.onOutvoted(this.#describeOutvoted(majority))
+  }
+
+  /** Like `note`, for the answer at a seed. It may come from another machine than the member with its id. */
+  noteSeed(claim: PeerClaim): string | null {
+    if (!this.isMember(claim.nodeId)) return this.note(claim)
+    if (this.isForeign(claim)) this.noteForeign(claim)
+    return this.refusalOf(claim)
+  }
+
+  /** Reports a broker of another cluster that has proved the secret, if it is a twin. Decides nothing. */
+  noteForeign({ nodeId, clusterId, folder }: PeerClaim): void {
+    if (clusterId === this.#options.clusterId.value)
+      this.#options.onTwin?.({ nodeId, clusterUuid: folder?.clusterUuid ?? null })
   }
 
   /** Notes that nobody has answered at the address of a broker. */

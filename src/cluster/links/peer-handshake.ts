@@ -37,6 +37,8 @@ export class Handshake {
   /** Returns the id of the process that has answered at the address of a broker. */
   readonly #processAt: (nodeId: number) => string | undefined
   #expected: { claim: PeerClaim; proof: Buffer } | undefined
+  /** Whether the other broker is refused already. Its proof only shows that it is worth a report. */
+  #isForeign = false
   #strayRequests = 0
   /** Where the other broker accepts connections, if it has said so. */
   address: Address | null = null
@@ -66,6 +68,10 @@ export class Handshake {
     if (this.#needsProof && !isSameProof(proof, this.#expected.proof))
       throw new Error('the proof of the secret is wrong')
     const { claim } = this.#expected
+    if (this.#isForeign) {
+      this.#options.own.admission.noteForeign(claim)
+      return void this.#connection.destroy()
+    }
     // This broker may have joined a cluster since the greeting.
     const refusal = this.#options.own.admission.note(claim)
     if (refusal !== null) throw new Error(refusal)
@@ -121,14 +127,16 @@ export class Handshake {
       proof,
     }
     this.#connection.send(encodeMessage(FrameKind.WELCOME, Welcome, { ...welcome, bindsProof: !!binding }))
+    const expected = proofOf(own.secret, { ...text, role: 'dialer' })
     if (refusal !== null) {
-      this.#connection.end()
+      this.#isForeign = folders.findsForeign && !isUnbound && this.#distrustOf(hello) === null
+      if (this.#isForeign) this.#expected = { claim: hello, proof: expected }
+      else this.#connection.end()
       if (hello.processId === own.processId) return
       const fields = { event: 'peer-refused', peer: hello.nodeId, reason: refusal }
       logger.limited(`peer ${hello.nodeId}`, fields, `node ${hello.nodeId} is refused: ${refusal}`)
       return
     }
-    const expected = proofOf(own.secret, { ...text, role: 'dialer' })
     this.#expected = { claim: { ...hello, clusterId }, proof: expected }
   }
 
@@ -144,7 +152,6 @@ export class Handshake {
 
   #refusalOf(hello: DecodedOf<typeof Hello>): string | null {
     const { own, servers } = this.#options
-    const { host } = this.#connection.remote
     if (hello.processId === own.processId) return 'a broker needs no connection to itself'
     if (hello.protocolVersion !== PROTOCOL_VERSION)
       return `its version of Loggerhead is too ${hello.protocolVersion < PROTOCOL_VERSION ? 'old' : 'new'}: start the same version on both brokers`
@@ -156,6 +163,13 @@ export class Handshake {
     const isUnlisted = servers.every(({ nodeId }) => nodeId !== null && nodeId !== hello.nodeId)
     if (isUnlisted && !(hello.address && admitsUnlisted(own.levels())))
       return `node ${hello.nodeId} is not in controller.quorum.voters, and others can join only from feature level ${FeatureLevel.OBSERVERS} on: run loggerhead cluster upgrade`
+    return this.#distrustOf(hello)
+  }
+
+  /** Returns why no proof could show that the other side is a broker, or null if one can. */
+  #distrustOf(hello: DecodedOf<typeof Hello>): string | null {
+    const { own } = this.#options
+    const { host } = this.#connection.remote
     const subject = this.#connection.certificateSubject
     if (own.secret === null && subject !== undefined && !this.#isTrusted)
       return `its certificate (${subject}) could be that of a client: add its user to super.users, or set loggerhead.cluster.secret on all nodes`

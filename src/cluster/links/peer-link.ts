@@ -304,7 +304,7 @@ export class PeerLink {
     const assembler = new FrameAssembler({
       frameBytesMax: HANDSHAKE_BYTES_MAX,
       deliver: frame => {
-        if (!this.#outbox) refusal = this.#welcome(connection, frame, { nonce, binding })
+        if (!this.#outbox) refusal ??= this.#welcome(connection, frame, { nonce, binding })
         else if (openFrame(frame).kind === FrameKind.PONG) this.#ponged(this.#outbox)
       },
       keep: (chunk, start) => Buffer.from(chunk.subarray(start)),
@@ -355,17 +355,22 @@ export class PeerLink {
     const levels = own.levels()
     const misfit = findLevelFault(levels, welcome)
     const unproven = this.#problemWith(welcome, greeting)
-    const foreign = unproven === null ? own.admission.note(welcome) : null
+    const note = () => (this.nodeId === null ? own.admission.noteSeed(welcome) : own.admission.note(welcome))
+    const foreign = unproven === null ? note() : null
     if (misfit !== null && (unproven ?? foreign) === null) this.#options.onMisfit(misfit)
     const problem = foreign ?? welcome.refusal ?? unproven ?? findLevelFault(welcome, levels)
+    const prove = () => {
+      const proof = proofOf(own.secret, { ...textOf(own, greeting, welcome), role: 'dialer' })
+      connection.send(encodeMessage(FrameKind.PROOF, Proof, { proof }))
+    }
     if (problem !== null) {
-      connection.destroy()
+      // The other cluster may know no address of this one. It reports the conflict, and ends the connection.
+      if (foreign !== null && welcome.findsForeign) prove()
+      else connection.destroy()
       return problem
     }
     if (this.nodeId === null) return void this.#options.onReady(this, welcome)
-    const text = textOf(own, greeting, welcome)
-    const proof = { proof: proofOf(own.secret, { ...text, role: 'dialer' }) }
-    connection.send(encodeMessage(FrameKind.PROOF, Proof, proof))
+    prove()
     this.#timer?.cancel()
     this.address = this.#dialled
     this.#untried = []

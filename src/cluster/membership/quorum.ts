@@ -28,10 +28,11 @@ import { PeerLinks, type PeerLinksOptions, type PeerTraffic } from '../links/pee
 import { Introduction } from '../links/peer-messages.ts'
 import type { PeerTls } from '../links/peer-tls.ts'
 import { type PeerMetadata, Peers } from '../links/peers.ts'
+import { nodeAt } from '../links/seeds.ts'
 import { FeatureLevel, levelsOf } from '../metadata/feature-level.ts'
 import { METADATA_LOG, METADATA_TOPIC_ID } from '../metadata/metadata-log.ts'
 import type { BrokerImage } from '../metadata/metadata-records.ts'
-import type { ReplicaId, Voters } from '../raft/voters.ts'
+import { isMajority, type ReplicaId, type Voters } from '../raft/voters.ts'
 import { PatchPeers } from '../replica/patch-peers.ts'
 import type { CopyLimits } from '../replica/recent-records.ts'
 import type { Replica } from '../replica/replica.ts'
@@ -41,6 +42,7 @@ import { decideBootstrap, firstLevelOf, foundersOf, type Member } from './bootst
 import { newClusterUuid, storeIdentity } from './cluster-uuid.ts'
 import { QuorumEventLog } from './quorum-event-log.ts'
 import { Rollbacks } from './rollbacks.ts'
+import { Twins } from './twins.ts'
 
 export interface QuorumOptions
   extends Pick<PeerLinksOptions, 'servers' | 'seeds' | 'listener' | 'timeoutMs' | 'onMisfit'> {
@@ -105,6 +107,7 @@ export class Quorum {
   readonly events: QuorumEventLog
   readonly rollbacks: Rollbacks
   readonly admission: PeerAdmission
+  readonly twins: Twins
   readonly peers: Peers
   readonly #options: QuorumOptions
   readonly #links: PeerLinks
@@ -142,11 +145,14 @@ export class Quorum {
     this.#options = options
     const { nodeId, clusterId, secret, tls, levels, random, clock } = options
     this.#drawnUuid = newClusterUuid(random)
+    this.twins = new Twins(clock, options.logger)
     this.admission = new PeerAdmission({
       clusterId,
       roots: options.directories.map(({ root }) => root),
       brokers: () => Math.max(options.servers.length, options.registrations().size),
       metadata: () => this.#metadata!,
+      canDoWithout: nodeIds => this.#canDoWithout(nodeIds),
+      onTwin: twin => this.twins.met(twin),
       onOutvoted: text => this.#giveUp(text),
     })
     const own = {
@@ -170,7 +176,10 @@ export class Quorum {
         isRegistered: other => options.registrations().has(other),
       },
       {
-        seedAsked: () => this.#found(),
+        seedAsked: () => {
+          this.admission.checkOutvoted() // the seed may be this node itself
+          this.#found()
+        },
         connected: other => this.#connected(other),
         lost: (other, isGone) => this.#lost(other, isGone),
         received: (other, frame, ref) => this.#received(other, frame, ref),
@@ -448,6 +457,17 @@ export class Quorum {
       if (message.to === this.#metadata!.id)
         this.#introduced.set(nodeId, { ...sender, voters: message.voters })
     this.#found()
+  }
+
+  /**
+   * Returns whether the cluster of this broker's folders can go on without some nodes. A sole voter always
+   * could, even with a single broker's folder in the wrong place. So it needs them if its settings list it
+   * together with them.
+   */
+  #canDoWithout(nodeIds: readonly number[]): boolean {
+    if (!this.votesAlone) return isMajority(this.#metadata!.voters, id => !nodeIds.includes(nodeOf(id)))
+    const { nodeId: own, servers } = this.#options
+    return !servers.some(({ nodeId }, at) => (nodeId ?? nodeAt(this.#links.seeds[at]!)) === own)
   }
 
   /** Stops this broker, because the others belong to another cluster than its folders. */

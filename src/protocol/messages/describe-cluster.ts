@@ -25,7 +25,7 @@ export const DescribeCluster = api(60, 'DescribeCluster', {
     includeClusterAuthorizedOperations: bool,
     endpointType: int8.since(1).default(1),
     includeFencedBrokers: bool.since(2).default(false),
-    /** Only Loggerhead has this field, and `members`. */
+    /** Only Loggerhead has this field, `members` and `twins`. */
     includeMembers: bool.tagged(OWN_TAGS),
   },
   response: {
@@ -58,6 +58,8 @@ export const DescribeCluster = api(60, 'DescribeCluster', {
         busyShare: float64,
       }).nullable(),
     }).tagged(OWN_TAGS),
+    /** The nodes of other clusters with the same cluster id that the asked one has just met. */
+    twins: arrayOf({ nodeId: int32, clusterUuid: string.nullable() }).tagged(OWN_TAGS + 1),
   },
 })
 
