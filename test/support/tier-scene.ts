@@ -72,11 +72,11 @@ export class TierScene {
     requireSuccess((await this.cluster.ask(1, CreateTopics, { topics, timeoutMs: 5_000 })).topics[0]!)
   }
 
-  async alter(topic: string, settings: Configs): Promise<void> {
+  async alter(topic: string, settings: Configs, nodeId = 1): Promise<void> {
     const configs = entriesOf(settings).map(entry => ({ ...entry, configOperation: 0 }))
     const resources = [{ resourceType: ConfigResource.TOPIC, resourceName: topic, configs }]
     const request = { resources, validateOnly: false }
-    requireSuccess((await this.cluster.ask(1, IncrementalAlterConfigs, request)).responses[0]!)
+    requireSuccess((await this.cluster.ask(nodeId, IncrementalAlterConfigs, request)).responses[0]!)
   }
 
   /** Writes one record without a key for each value. */

@@ -36,13 +36,16 @@ export interface TierProposal {
    * Gaps that a leader has found under `baseVersion`. They are all that a partition without tiering proposes.
    */
   readonly gaps?: readonly Gap[]
+  /** Whether the brokers of all replicas know that the partition is tiered. */
+  readonly confirmsReplicas?: boolean
 }
 
 /** Returns the changes for the proposals that are accepted. A leader reads its record to see who has won. */
 export function acceptProposals(metadata: Metadata, proposals: readonly TierProposal[]): MetadataChange[] {
   const changes = new Map<string, TierChange & { type: 'tier' }>()
   let producerId = metadata.nextProducerId
-  for (const { topicId, index, baseVersion, record, lowersStart, nextProducerId = -1 } of proposals) {
+  for (const proposal of proposals) {
+    const { topicId, index, baseVersion, record, lowersStart, nextProducerId = -1 } = proposal
     const topic = metadata.findTopicById(topicId)
     if (!topic?.partitions[index] || !hasTiering(metadata, topic)) continue
     // Once the restore was ended, the partition may have records that this one would hide.
@@ -51,10 +54,16 @@ export function acceptProposals(metadata: Metadata, proposals: readonly TierProp
     producerId = Math.max(producerId, nextProducerId)
     const key = `${topicId} ${index}`
     const present = changes.get(key)?.value ?? metadata.tiers.find(topicId, index)
+    if (proposal.confirmsReplicas && baseVersion === present.version)
+      changes.set(key, { type: 'tier', topicId, index, value: { ...present, awaitsReplicas: false } })
     const isNewVersion = record.version > baseVersion
     if (isNewVersion ? baseVersion !== present.version : record.startOffset <= present.startOffset) continue
     const startOffset = Math.max(lowersStart ? 0 : present.startOffset, record.startOffset)
-    const value = { ...(isNewVersion ? record : present), startOffset }
+    const value = {
+      ...(isNewVersion ? record : present),
+      startOffset,
+      awaitsReplicas: present.awaitsReplicas,
+    }
     changes.set(key, { type: 'tier', topicId, index, value })
   }
   if (producerId === metadata.nextProducerId) return [...changes.values()]
@@ -85,8 +94,13 @@ export function followSettings(
   topic: TopicImage,
   configs: ReadonlyMap<string, string>,
 ): TierChange[] {
-  if (isTiered(configs) || !hasTiering(metadata, topic)) return []
+  if (isTiered(configs) === hasTiering(metadata, topic)) return []
   const { topicId } = topic
+  if (isTiered(configs))
+    return topic.partitions.map((_, index) => {
+      const value = { ...metadata.tiers.find(topicId, index), awaitsReplicas: true }
+      return { type: 'tier', topicId, index, value }
+    })
   const cleared = topic.partitions.map((_, index) => {
     const { version, startOffset } = metadata.tiers.find(topicId, index)
     return { type: 'tier' as const, topicId, index, value: { ...NO_TIER, version: version + 1, startOffset } }

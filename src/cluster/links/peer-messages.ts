@@ -283,6 +283,7 @@ export const ProposeTiers = message('ProposeTiers', {
       lowersStart: bool.default(false),
       isAdoption: bool.tagged(0),
       gaps: arrayOf(gapFields).tagged(1),
+      confirmsReplicas: bool.tagged(2),
     }),
   },
 })

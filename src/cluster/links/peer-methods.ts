@@ -69,6 +69,8 @@ export const PeerMethod = {
   CHANGE_CERTIFICATES: numbered(12, FeatureLevel.CERTIFICATES),
   /** A broker's public key for login tokens, or a logout, for the controller; see `login-recorder`. */
   RECORD_LOGIN: numbered(13, FeatureLevel.CERTIFICATES),
+  /** Asks how far a broker has replayed the metadata; see `Peers.replayedEndOf`. */
+  DESCRIBE_REPLAY: numbered(14, FeatureLevel.TIERED_STORAGE),
 
   /** A client's request of Kafka's protocol, which only the controller serves. */
   FORWARD: forClient(legacy(CONTROLLER, FeatureLevel.FIRST, { hasMetadataEnd: true })),

@@ -19,7 +19,7 @@ import {
   type ForwardingOptions,
 } from './forwarding.ts'
 import type { Frame, FrameKind } from './peer-frame.ts'
-import { CHANNELS, type Channel, findMethod, nameOf, type PeerMethod } from './peer-methods.ts'
+import { CHANNELS, type Channel, findMethod, nameOf, PeerMethod } from './peer-methods.ts'
 
 /** The client on whose behalf a broker calls. The calling broker has authenticated it. */
 export type PeerClient = Pick<ForwardedRequest, 'user' | 'clientHost' | 'clientPort' | 'listenerName'> & {
@@ -131,6 +131,12 @@ export class Peers {
     const { frame, metadataEnd } = await this.#send(nodeId, method, body, timeoutMs, client)
     await this.#metadata.whenReplayed(metadataEnd)
     return frame
+  }
+
+  /** Returns the end of the metadata that a broker has replayed. Rejects like `call`. */
+  async replayedEndOf(nodeId: number, timeoutMs: number): Promise<number> {
+    return (await this.#send(nodeId, PeerMethod.DESCRIBE_REPLAY, Buffer.alloc(0), timeoutMs, undefined))
+      .metadataEnd
   }
 
   /** Takes in a frame of another broker if it is a request or a response, and returns whether it is. */

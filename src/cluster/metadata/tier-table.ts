@@ -36,6 +36,7 @@ export const NO_TIER: TierRecord = {
   bytes: 0,
   largestTimestamp: -1,
   retainedFromMs: -1,
+  awaitsReplicas: false,
 }
 
 /** The setting of a mount: the URL of the topic whose records it shows. */

@@ -44,6 +44,8 @@ export class PartitionTier {
   readonly #clock: Clock
   /** The last term in which this replica has caught up as the leader. */
   #caughtUpTerm = -1
+  /** An end of the metadata at which the partition was tiered. */
+  #tieredAt: number | undefined
   #catchingUp: Promise<void> | undefined
   /**
    * The end of the last manifest that this broker has found in its store, marked and without a rival. Local
@@ -147,7 +149,31 @@ export class PartitionTier {
 
   /** The offset below which local retention may delete. */
   get copiedEnd(): number {
-    return Math.min(this.verifiedEnd ?? 0, this.record.endOffset)
+    const { awaitsReplicas, endOffset } = this.record
+    return awaitsReplicas ? 0 : Math.min(this.verifiedEnd ?? 0, endOffset)
+  }
+
+  /**
+   * Lets local retention begin after tiering was switched on. Throws until all replicas know of it: as the
+   * leader, one that does not would take its local start for the start, and consumers would skip the history.
+   */
+  async confirmReplicas(): Promise<void> {
+    const { topicId, index } = this.partition
+    // The metadata may grow all the time, and a follower is then always a little behind.
+    this.#tieredAt ??= this.#records.replayedEnd
+    const lagging = await this.#records.findLagging(topicId, index, this.#tieredAt)
+    if (lagging.length > 0)
+      throw new Error(
+        `local retention waits until these brokers have heard from the controller that it is tiered: ${lagging.join(', ')}`,
+      )
+    const { record } = this
+    await this.#records.propose({
+      topicId,
+      index,
+      baseVersion: record.version,
+      record,
+      confirmsReplicas: true,
+    })
   }
 
   /**

@@ -14,7 +14,7 @@ import { acceptGaps, acceptProposals, type TierProposal } from '../controller/ti
 import { ProposeTiers } from '../links/peer-messages.ts'
 import { PeerMethod } from '../links/peer-methods.ts'
 import type { Peers } from '../links/peers.ts'
-import { ConfigResource, type Metadata } from '../metadata/metadata.ts'
+import { ConfigResource, type Metadata, nodesOf } from '../metadata/metadata.ts'
 import type { MetadataLog } from '../metadata/metadata-log.ts'
 import { type Purge, REMOTE_READ_ONLY, type TierRecord } from '../metadata/tier-table.ts'
 import type { RemoteReader } from './remote-reader.ts'
@@ -35,6 +35,8 @@ export class TierRecords {
   /** Undefined until the broker has loaded the code that uses the store. */
   reader: RemoteReader | undefined
   readonly #options: TierRecordsOptions
+  /** The questions to other brokers that are under way. The partitions of a topic share them. */
+  readonly #replayedEnds = new Map<number, Promise<number>>()
   #last: Promise<unknown> = Promise.resolve()
   /** The call that has not left yet. */
   #next: { proposals: TierProposal[]; done: Promise<void> } | undefined
@@ -42,6 +44,7 @@ export class TierRecords {
   constructor(options: TierRecordsOptions) {
     const { metadata, peers } = options
     this.#options = options
+    peers.handle(PeerMethod.DESCRIBE_REPLAY, async () => Buffer.alloc(0))
     peers.handle(PeerMethod.PROPOSE_TIERS, async ({ body }) => {
       const { proposals } = decode(ProposeTiers, 0, body)
       const log = options.log()
@@ -80,6 +83,30 @@ export class TierRecords {
     }
     if (proposal) this.#next.proposals.push(proposal)
     return this.#next.done
+  }
+
+  /** The end of the metadata that this broker has replayed. */
+  get replayedEnd(): number {
+    return this.#options.log().replayedEnd
+  }
+
+  /** Returns the brokers of a partition that do not confirm that they have replayed up to `end`. */
+  async findLagging(topicId: string, index: number, end: number): Promise<number[]> {
+    const image = this.#options.metadata.findTopicById(topicId)?.partitions[index]
+    const nodes = image ? nodesOf(image) : []
+    const ends = await Promise.all(nodes.map(nodeId => this.#replayedEndOf(nodeId)))
+    return nodes.filter((_, at) => ends[at]! < end)
+  }
+
+  #replayedEndOf(nodeId: number): Promise<number> {
+    const asking =
+      this.#replayedEnds.get(nodeId) ??
+      this.#options.peers
+        .replayedEndOf(nodeId, TIMEOUT_MS)
+        .catch(error => (error instanceof KafkaError ? -1 : Promise.reject(error)))
+        .finally(() => this.#replayedEnds.delete(nodeId))
+    this.#replayedEnds.set(nodeId, asking)
+    return asking
   }
 
   /** Updates a purge, or ends it with null, unless another has taken its place. Only the controller can. */

@@ -47,6 +47,7 @@ async function inventHistory(scene: TierScene, pieces: number): Promise<void> {
     configs: [],
   })
   await tier!.propose(tier!.record, {
+    ...tier!.record,
     ...joinSpans(spansOf(manifest)),
     version: 1,
     manifest: draft.id,

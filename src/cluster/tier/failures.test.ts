@@ -307,6 +307,25 @@ describe('replicas:', () => {
       expect(await scene.consume('t')).toEqual(['first', 'second'])
     }, THREE))
 
+  test('a leader that has not heard that tiering is on still has all records', () =>
+    TierScene.play(async scene => {
+      const { cluster } = scene
+      const { controllerId } = scene.nodeOf(1)
+      const [first, stale] = othersThan(controllerId)
+      await cluster.createTopic('t', [[first, stale]])
+      await scene.produce('t', ['first'])
+      await scene.moveLeader('t', first)
+      cluster.simulation.network.cut(`broker-${controllerId}`, `broker-${stale}`)
+      await scene.alter('t', TIERED, first)
+      await cluster.pause(4_000)
+      const problem = scene.problemOf(first)
+      await scene.moveLeader('t', stale)
+      expect([scene.leader('t').tier, scene.leader('t').logStartOffset]).toEqual([undefined, 0])
+      expect(problem).toContain(`that it is tiered: ${stale}`)
+      cluster.simulation.network.heal()
+      await scene.untilRemote('t')
+    }, THREE))
+
   test('a new replica copies only the tail, and hides a transaction that began before it', () =>
     TierScene.play(async scene => {
       const { cluster } = scene

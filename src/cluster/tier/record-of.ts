@@ -3,7 +3,7 @@
 import type { Origin } from '../../storage/remote/draft.ts'
 import { joinSpans, type Manifest, spansOf } from '../../storage/remote/manifest.ts'
 import { ConfigResource } from '../metadata/metadata.ts'
-import type { TierRecord } from '../metadata/tier-table.ts'
+import { NO_TIER, type TierRecord } from '../metadata/tier-table.ts'
 import type { TieredReplica } from '../partitions/remote-reader.ts'
 import type { TieredCluster } from './tier-context.ts'
 
@@ -11,7 +11,17 @@ export function recordOf(manifest: Manifest, version: number): TierRecord {
   const { id, startOffset, endOffset, epochs } = manifest
   const { bytes, largestTimestamp, retainedFromMs } = joinSpans(spansOf(manifest))
   const epoch = epochs.at(-1)?.epoch ?? -1
-  return { version, manifest: id, startOffset, endOffset, epoch, bytes, largestTimestamp, retainedFromMs }
+  return {
+    ...NO_TIER,
+    version,
+    manifest: id,
+    startOffset,
+    endOffset,
+    epoch,
+    bytes,
+    largestTimestamp,
+    retainedFromMs,
+  }
 }
 
 export function originOf(

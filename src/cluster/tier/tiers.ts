@@ -45,6 +45,7 @@ interface Led {
   readonly looking: Task
   readonly running: Task
   readonly deleting: Task
+  readonly confirming: Task
   readonly rewriter: Rewriter
   readonly rewriting: Task
 }
@@ -108,7 +109,13 @@ export class Tiers {
   /** Returns why the last attempt has failed for a partition that this broker leads. */
   problemOf(partition: Partition): string | undefined {
     const led = this.#led.get(partition)
-    return led?.running.problem ?? led?.looking.problem ?? led?.rewriting.problem ?? led?.deleting.problem
+    return (
+      led?.running.problem ??
+      led?.looking.problem ??
+      led?.rewriting.problem ??
+      led?.deleting.problem ??
+      led?.confirming.problem
+    )
   }
 
   archiveOf({ topic, topicId, index, log }: TieredReplica): Archive {
@@ -170,6 +177,7 @@ export class Tiers {
       looking: new Task(),
       running: new Task(),
       deleting: new Task(),
+      confirming: new Task(),
       rewriting: new Task(),
     }
     return led
@@ -188,6 +196,9 @@ export class Tiers {
 
   async #look(partition: Partition, led: Led): Promise<void> {
     if (led.tier.isReadOnly) return this.#takeOver(partition, led)
+    if (led.tier.record.awaitsReplicas)
+      void this.#attempt(led.confirming, partition.log.folder, () => led.tier.confirmReplicas())
+    else led.confirming.problem = undefined
     // A round that has failed may have left work that a look cannot see, such as a missing mark.
     const isDue = (await led.round.look()) || led.running.failures > 0
     // The owner of the bucket may delete what it has, so local retention must not rely on it.

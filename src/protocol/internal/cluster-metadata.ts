@@ -413,6 +413,8 @@ export const TierMetadataValue = message('TierMetadataValue', {
     bytes: int64,
     largestTimestamp: int64,
     retainedFromMs: int64,
+    /** Set from when tiering is switched on until the brokers of all replicas have heard of that. */
+    awaitsReplicas: bool.tagged(0),
   },
 })
 
