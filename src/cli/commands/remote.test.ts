@@ -126,6 +126,19 @@ test('a broker on a backup warns until the user has confirmed the adoption', asy
   expect((await run('cluster health')).notes).toEqual([])
 })
 
+test('brings deleted records back under another name', async () => {
+  const { url, broker, json } = await start()
+  const run = (line: string) => cli(`${line} -b ${broker.address}`)
+  await run('topic alter orders --set retention.ms=1')
+  await vi.waitFor(
+    async () => expect(await json(`remote list ${url}`)).toMatchObject([{ pieces: 0 }]),
+    10_000,
+  )
+  expect((await run(`remote restore ${url} --as back`)).code).toBe(2)
+  expect((await run(`remote restore ${url} --topic orders --undelete --as back`)).code).toBe(0)
+  expect((await run('consume back --exit --read-committed')).lines).toEqual(['a', 'b', 'c'])
+})
+
 test('refuses a command line that names no store', async () => {
   expect(await cli('remote list')).toMatchObject({ code: 2, notes: [expect.stringContaining('--config')] })
   const { code, notes } = await cli('remote list s3://ann:secret@bucket')

@@ -272,6 +272,10 @@ async function planAdoption(
     return head !== undefined && !(await hasBatch(archive, manifest, head, log))
   }
   const outcome = [`the bucket ends at offset ${endOffset}`]
+  if (last && last.end <= compactedBy(manifest))
+    outcome.push(
+      `the bucket has compacted ${rangeText(common, last.end)}: if this cluster has written any of them since it was copied, they are replaced`,
+    )
   const visibleEnd = Math.min(highWatermark, endOffset)
   if (common < visibleEnd && (await differsBefore(visibleEnd)))
     outcome.push(

@@ -58,8 +58,8 @@ export async function undelete(
     if (id !== first && history.end >= Math.min(endOffset, untouchedFrom(newest))) break
     // The delay of the oldest ones may be over, so that they are partly deleted.
     const manifest = await ifReadable(archive.manifest(id))
-    const pieces = manifest && (await ifReadable(history.lackingOf(manifest)))
-    if (manifest && pieces?.every(isPresent)) await history.extend(manifest, pieces)
+    const pieces = manifest && (await ifReadable(history.lackingOf(manifest, isPresent)))
+    if (manifest && pieces) await history.extend(manifest, pieces)
   }
   await history.extend(newest, await history.lackingOf(newest))
   const { largestProducerId } = newest
@@ -114,10 +114,16 @@ class JoinedHistory {
     return this.pieces.at(-1)?.endOffset ?? 0
   }
 
-  /** Returns the pieces of a manifest that have offsets between the end and the limit. */
-  async lackingOf(manifest: Manifest): Promise<Piece[]> {
-    const pieces = await Array.fromAsync(this.#archive.piecesFrom(manifest, this.end))
-    return pieces.filter(({ startOffset }) => Math.max(startOffset, this.end) < this.#limit)
+  /** Returns the pieces of a manifest between the end and the limit, or none if one of them is gone. */
+  async lackingOf(manifest: Manifest, isPresent = (_: Piece) => true): Promise<Piece[]> {
+    const pieces: Piece[] = []
+    for await (const piece of this.#archive.piecesFrom(manifest, this.end)) {
+      if (Math.max(piece.startOffset, this.end) >= this.#limit) break
+      if (!isPresent(piece)) return []
+      pieces.push(piece)
+      await this.#turns.pause()
+    }
+    return pieces
   }
 
   async extend(next: Manifest, pieces: readonly Piece[]): Promise<void> {
