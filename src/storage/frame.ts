@@ -24,8 +24,8 @@
  *
  * Each frame therefore records the last sequence number that was durable when the frame was written. If any
  * frame after the unreadable one shows that the unreadable frame was durable, the reason is corruption
- * (`findLostFrame`). No frame follows the last synced one, so each log also keeps this number in a place of its
- * own, its witness.
+ * (`findLostFrame`). No frame follows the last synced one, so each log also keeps this number in a place of
+ * its own, its witness.
  */
 import { crc32c } from '../base/crc32c.ts'
 import { CorruptionError } from '../base/disk.ts'

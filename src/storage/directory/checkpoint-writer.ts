@@ -166,8 +166,8 @@ export class CheckpointWriter {
   }
 
   /**
-   * Stores the newest checkpoint again, with the present list of the journal's files. Waits for no log, so the
-   * journal can wait for it.
+   * Stores the newest checkpoint again, with the present list of the journal's files. Waits for no log, so
+   * the journal can wait for it.
    */
   storeJournalFiles(): Promise<void> {
     return this.#store(() => ({ ...this.#newest!, journalFiles: this.#facts().journalFiles }))

@@ -27,7 +27,9 @@ export function witnessOf(durable: number, directoryTag: Buffer, position: numbe
   return frame
 }
 
-/** Returns the damage of a file that was made with `sizeBytes` bytes, or undefined if it still has its end. */
+/**
+ * Returns the damage of a file that was made with `sizeBytes` bytes, or undefined if it still has its end.
+ */
 export function findLostEnd(file: string, bytes: Buffer, sizeBytes: number): CorruptionError | undefined {
   if (bytes.length < sizeBytes)
     return new CorruptionError(file, bytes.length, `it is shorter than ${sizeBytes} bytes`)
