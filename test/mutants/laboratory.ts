@@ -196,6 +196,7 @@ const testsByFolder = {
   'src/cluster/': ['src/cluster/partitions/partition.test.ts'],
   'src/coordinator/delivery/': QUEUES,
   'src/coordinator/share-state/': QUEUES,
+  'src/broker/fetching/slice-batches.ts': QUEUES,
   'src/broker/sharing/': QUEUES,
   'src/services/registry/': REGISTRY,
   'src/broker/internal-topics/partition-shared-log.ts': REGISTRY,

@@ -57,8 +57,8 @@ export const queueMutants: readonly Mutant[] = [
   },
   {
     breaks: 'a queue delivers aborted records',
-    file: `${SHARING}/log-batches.ts`,
-    text: 'isAborted || isControl',
+    file: 'src/broker/fetching/slice-batches.ts',
+    text: 'abortedIn !== undefined || isControl',
     instead: 'isControl',
   },
   {

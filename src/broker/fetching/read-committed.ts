@@ -12,7 +12,7 @@ import { findAborted } from '../../storage/log/aborted-index.ts'
 import type { AbortedTransaction } from '../../storage/log/producers/aborted-transactions.ts'
 
 /**
- * Returns batches from `offset` on, and the aborted transactions among them by their first offsets. The
+ * Returns batches from `offset` on, and the aborted transactions among them, oldest marker first. The
  * arguments are those of `Partition.tryRead`. Returns a promise only if a file must be read.
  */
 export function readCommitted(
@@ -48,13 +48,13 @@ export function readCommitted(
 }
 
 function withAborted(slice: PartitionSlice, aborted: readonly AbortedTransaction[]): PartitionSlice {
-  if (aborted.length === 0) return slice
-  // Kafka lists them in the order of their markers, and the Java client sorts them. kafkajs does not, and
-  // would deliver aborted records of transactions that overlap.
-  return { ...slice, aborted: aborted.toSorted((a, b) => a.firstOffset - b.firstOffset) }
+  return aborted.length === 0 ? slice : { ...slice, aborted }
 }
 
-/** Reads at an isolation level. The arguments are those of `Partition.tryRead`. */
+/**
+ * Reads at an isolation level. The arguments are those of `Partition.tryRead`. If compaction has removed all
+ * that the level shows from `offset` on, the slice is empty, and its `nextOffset` is after this gap.
+ */
 export function readIsolated(
   partition: Partition,
   offset: number,
@@ -62,6 +62,19 @@ export function readIsolated(
   isolation: number,
   needsOne: boolean,
 ): PartitionSlice | Promise<PartitionSlice> {
-  if (isolation === IsolationLevel.READ_COMMITTED) return readCommitted(partition, offset, bytesMax, needsOne)
-  return partition.tryRead(offset, bytesMax, isolation, needsOne)
+  const { log } = partition
+  const isCommitted = isolation === IsolationLevel.READ_COMMITTED
+  const reading = isCommitted
+    ? readCommitted(partition, offset, bytesMax, needsOne)
+    : partition.tryRead(offset, bytesMax, isolation, needsOne)
+  if (!isPromise(reading) || !needsOne) return reading
+  const limit = isCommitted ? partition.lastStableOffset : partition.highWatermark
+  return reading.then(slice => {
+    const isCompacted =
+      offset >= (partition.tier?.localStart ?? log.startOffset) &&
+      limit <= Math.min(log.cleanedTo, log.committedEnd)
+    return slice.bytes === 0 && offset < limit && isCompacted && !slice.pending
+      ? { ...slice, nextOffset: limit }
+      : slice
+  })
 }

@@ -23,6 +23,7 @@ import { type BrokerContext, memoryOf, type RequestContext } from '../context.ts
 import { requireTopicIdRight, requireTopicRight } from '../requests/access.ts'
 import { currentLeaderOf } from '../requests/current-leader.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
+import { consumableSlice } from './consumable-slice.ts'
 import type { SessionPartition } from './fetch-sessions.ts'
 import { readIsolated } from './read-committed.ts'
 import { findPreferredReplica, isClosestFollower } from './read-replica.ts'
@@ -200,14 +201,14 @@ function readOne(
     if (obstacle) return withoutRecords(wanted, { ...result, ...obstacle }, traffic)
     const offset = broker.gaps?.skip(source, fetchOffset) ?? fetchOffset
     const reading = readIsolated(source, offset, bytesMax, isolationLevel, needsOne)
-    if (!isPromise(reading)) return withRecords(wanted, source, result, reading)
-    // Compaction may have left nothing in the bucket. A client stays at its offset until it gets a batch.
+    if (!isPromise(reading)) return withRecords(wanted, source, result, consumableSlice(reading, offset))
+    // Compaction may have left nothing in the bucket. The client then gets the first records of the log.
     const skipGap = (slice: PartitionSlice) =>
       slice.bytes === 0 && slice.nextOffset > offset
         ? readIsolated(source, slice.nextOffset, bytesMax, isolationLevel, needsOne)
         : slice
     return (source.tier ? reading.then(skipGap) : reading).then(
-      slice => withRecords(wanted, source, result, slice),
+      slice => withRecords(wanted, source, result, consumableSlice(slice, offset)),
       error => withoutRecords(wanted, resultOfError(error, wanted, isFollower, context), traffic),
     )
   } catch (error) {

@@ -1,0 +1,78 @@
+import { expect, test } from 'vitest'
+import { TierScene } from '../../../test/support/tier-scene.ts'
+import { Fetch } from '../../protocol/messages/fetch.ts'
+import { buildBatch, readRecords } from '../../protocol/record.ts'
+import { batchPositions, isControl } from '../../protocol/record-batch.ts'
+
+const LOCAL = { 'remote.storage.enable': false, 'local.retention.ms': -2 }
+
+/** Fetches with read_committed. Returns the records as `VALUE@OFFSET`, and the aborted producers. */
+async function fetch(scene: TierScene, fetchOffset: number, partitionMaxBytes = 1 << 20) {
+  const topics = [
+    { topicId: scene.leader('t').topicId, partitions: [{ partition: 0, fetchOffset, partitionMaxBytes }] },
+  ]
+  const { responses } = await scene.cluster.ask(1, Fetch, {
+    maxWaitMs: 0,
+    minBytes: 0,
+    isolationLevel: 1,
+    topics,
+  })
+  const { records: bytes, abortedTransactions } = responses[0]!.partitions[0]!
+  const records = [...batchPositions(bytes!)].flatMap(at =>
+    readRecords(bytes!, at).map(
+      ({ value, offset }) => `${isControl(bytes!, at) ? 'marker' : value}@${offset}`,
+    ),
+  )
+  return { records: records.join(' '), aborted: abortedTransactions!.map(({ producerId }) => producerId) }
+}
+
+function append(scene: TierScene, value: string, options = {}) {
+  return scene
+    .leader('t')
+    .appendOwn(buildBatch([{ key: 'a', value, timestamp: scene.cluster.client.clock.wall() }], options))
+}
+
+test('a marker takes the place of an emptied piece that is alone in a cold cache', () =>
+  TierScene.play(async scene => {
+    await scene.createTopic('t', { 'cleanup.policy': 'compact', 'min.cleanable.dirty.ratio': 0 })
+    for (const value of '123') {
+      await append(scene, value)
+      await scene.untilRemote('t')
+    }
+    await scene.cluster.pause(3_000)
+    expect((await fetch(scene, 0)).records).toBe('marker@0')
+  }))
+
+test('a marker leads past a gap at the end of a compacted log', () =>
+  TierScene.play(async scene => {
+    await scene.createTopic('t', { ...LOCAL, 'cleanup.policy': 'compact' })
+    const partition = scene.leader('t')
+    await append(scene, 'kept')
+    await partition.appendOwn(buildBatch([], { lastOffset: 8 }))
+    await partition.log.rollEarly()
+    await scene.cluster.until(() => partition.log.cleanedTo === 10)
+    expect((await fetch(scene, 1)).records).toBe('marker@9')
+    expect((await fetch(scene, 10)).records).toBe('')
+  }))
+
+test('aborted records come only with their marker, and are listed as they appear', () =>
+  TierScene.play(async scene => {
+    await scene.createTopic('t', LOCAL)
+    const partition = scene.leader('t')
+    for (const [index, producerId] of [1, 2, 2, 1].entries()) {
+      const producer = { producerId, producerEpoch: 0 }
+      await partition.admit(producer, async () => {})
+      await append(scene, 'x', { ...producer, baseSequence: index >> 1, isTransactional: true })
+      if (index === 0) await append(scene, 'y')
+    }
+    for (const producerId of [1, 2])
+      await partition.endTransaction({
+        producerId,
+        producerEpoch: 0,
+        coordinatorEpoch: 0,
+        isCommit: false,
+        hasNewEpoch: false,
+      })
+    expect(await fetch(scene, 0, 240)).toEqual({ records: 'y@1 marker@2', aborted: [1, 2] })
+    expect(await fetch(scene, 3)).toEqual({ records: 'x@3 x@4 marker@5 marker@6', aborted: [2, 1] })
+  }))

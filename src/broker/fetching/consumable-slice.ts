@@ -1,0 +1,55 @@
+/**
+ * Makes a slice safe to send to any consumer, wherever it begins and ends. Quotas, the response memory, the
+ * cache of the bucket and the end of a file all cut responses where Apache Kafka would not, and some clients
+ * depend on the cut (decision 0109).
+ *
+ * Invariants:
+ * - A slice that passes offsets has a record or a marker. kafkajs takes its position from these, and would
+ *   fetch an empty batch for ever.
+ * - Aborted records come only together with their marker. Without it, @platformatic/kafka delivers them.
+ * - Aborted transactions are listed in the order in which they appear. kafkajs takes only one from the list
+ *   for each record. In another order, it delivers aborted records or drops committed ones.
+ */
+import { buildSkipBatch } from '../../cluster/partitions/offset-jump.ts'
+import type { PartitionSlice } from '../../cluster/partitions/remote-reader.ts'
+import { leaderEpochOf, NO_TIMESTAMP, recordCountOf, stampBatch } from '../../protocol/record-batch.ts'
+import type { AbortedTransaction } from '../../storage/log/producers/aborted-transactions.ts'
+import { batchesOf, bytesOf, type StoredBatch } from './slice-batches.ts'
+
+const NO_EPOCH = -1
+
+/**
+ * `offset` is the one at which the slice was read. Batches that are left out still count in `bytes`, because
+ * they were read, and their memory is held.
+ */
+export function consumableSlice(slice: PartitionSlice, offset: number): PartitionSlice {
+  const { aborted, nextOffset } = slice
+  const head = slice.parts[0]
+  if (nextOffset <= offset || (head && !aborted?.length && recordCountOf(head, 0) > 0)) return slice
+  const kept: StoredBatch[] = []
+  const appearing = new Set<AbortedTransaction>()
+  let epoch = NO_EPOCH
+  for (const batch of batchesOf(slice)) {
+    const { abortedIn } = batch
+    epoch = leaderEpochOf(batch.part, batch.at)
+    if (abortedIn && abortedIn.lastOffset >= nextOffset) continue
+    if (abortedIn && !batch.isEmpty) appearing.add(abortedIn)
+    kept.push(batch)
+  }
+  if (kept.every(({ isEmpty }) => isEmpty)) kept.length = 0
+  const parts = bytesOf(kept)
+  if (kept.at(-1)?.last !== nextOffset - 1) parts.push(markerAt(nextOffset - 1, epoch))
+  const sentBytes = parts.reduce((sum, { length }) => sum + length, 0)
+  return {
+    ...slice,
+    parts,
+    bytes: Math.max(slice.bytes, sentBytes),
+    aborted: aborted && [...appearing.union(new Set(aborted))],
+  }
+}
+
+function markerAt(offset: number, epoch: number): Buffer {
+  const marker = buildSkipBatch(1, NO_TIMESTAMP)
+  stampBatch(marker, 0, offset, epoch)
+  return marker
+}
