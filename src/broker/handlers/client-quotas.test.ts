@@ -54,6 +54,16 @@ async function describeQuotas(components: readonly Component[] = [], strict = fa
 
 const RATE = { producer_byte_rate: 1_000 }
 
+test.each([
+  'consumer_byte_rate producer_byte_rate',
+  'consumer_byte_rate request_percentage producer_byte_rate',
+  'producer_byte_rate consumer_byte_rate controller_mutation_rate request_percentage',
+])('values come in the order of Apache Kafka: %s', async order => {
+  const keys = order.split(' ')
+  await alter([[[['user', 'u']], Object.fromEntries(keys.toReversed().map(key => [key, 1]))]])
+  expect(await describeQuotas()).toEqual([`user=u: ${keys.map(key => `${key}=1`).join(' ')}`])
+})
+
 test('quotas are set, changed and removed, and survive a restart', async () => {
   const dataDir = await temporaryFolder()
   const first = await startLiveBroker({ dataDir })
@@ -84,7 +94,7 @@ test('quotas are set, changed and removed, and survive a restart', async () => {
   ])
   expect(changed).toEqual(['none', 'none'])
   const expected = [
-    `client-id=*: controller_mutation_rate=0.5 consumer_byte_rate=${2 ** 53}`,
+    `client-id=*: consumer_byte_rate=${2 ** 53} controller_mutation_rate=0.5`,
     'ip=10.0.0.1: connection_creation_rate=5',
     'user=u: producer_byte_rate=2000',
   ]

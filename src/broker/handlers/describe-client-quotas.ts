@@ -1,4 +1,6 @@
 /** DescribeClientQuotas: returns the quotas that match a filter. */
+import { QuotaKey } from '../../cluster/controller/client-quota-alteration.ts'
+import type { QuotaValues } from '../../cluster/metadata/client-quotas.ts'
 import { DescribeClientQuotas } from '../../protocol/messages/describe-client-quotas.ts'
 import { handler } from '../requests/handler.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
@@ -14,7 +16,7 @@ export const describeClientQuotas = handler(DescribeClientQuotas, {
         errorMessage: '',
         entries: found.map(({ entity, values }) => ({
           entity: Array.from(entity, ([entityType, entityName]) => ({ entityType, entityName })),
-          values: Array.from(values, ([key, value]) => ({ key, value })),
+          values: inKafkasOrder(values),
         })),
       }
     } catch (error) {
@@ -22,3 +24,13 @@ export const describeClientQuotas = handler(DescribeClientQuotas, {
     }
   },
 })
+
+/** Clients read values by position. Kafka's order is that of a hash table, which grows at four keys. */
+function inKafkasOrder(values: QuotaValues): { key: string; value: number }[] {
+  const { PRODUCER_BYTE_RATE, CONSUMER_BYTE_RATE, CONTROLLER_MUTATION_RATE, REQUEST_PERCENTAGE } = QuotaKey
+  const others = [CONSUMER_BYTE_RATE, CONTROLLER_MUTATION_RATE, REQUEST_PERCENTAGE]
+  const order: string[] = values.size < 4 ? [...others, PRODUCER_BYTE_RATE] : [PRODUCER_BYTE_RATE, ...others]
+  return Array.from(values, ([key, value]) => ({ key, value })).sort(
+    (a, b) => order.indexOf(a.key) - order.indexOf(b.key),
+  )
+}

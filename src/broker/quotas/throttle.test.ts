@@ -178,7 +178,7 @@ describe('a consumer over its quota', () => {
       minBytes: 1,
       maxBytes: 1 << 20,
       ...session,
-      topics: [{ topic: 't', partitions: [{ partition: 0, fetchOffset, partitionMaxBytes: 1 << 20 }] }],
+      topics: [{ topic: 't', partitions: [{ partition: 0, fetchOffset, partitionMaxBytes: 100_000 }] }],
     })
   const RECORD_BYTES = 60_000 - OVERHEAD_BYTES + 71
 
@@ -196,7 +196,7 @@ describe('a consumer over its quota', () => {
       expect(valuesOf(first.responses[0]!.partitions[0]!.records)).toHaveLength(1)
       const second = await fetchFrom(1, undefined, version)
       expect(second).toMatchObject({ errorCode: 0, sessionId: 0, responses: [] })
-      expect(Math.abs(second.throttleTimeMs - 2_000)).toBeLessThan(3)
+      expect(Math.abs(second.throttleTimeMs - 1_500)).toBeLessThan(3)
       await expectMuted(second.throttleTimeMs)
       expect((await fetchFrom(1, undefined, version)).throttleTimeMs).toBe(0)
     },
@@ -211,6 +211,21 @@ describe('a consumer over its quota', () => {
     expect(await fetchFrom(1, { ...session, sessionEpoch: 2 })).toMatchObject({ throttleTimeMs: 0 })
     expect((await fetchFrom(2)).throttleTimeMs).toBeGreaterThan(0)
     expect(await metricOf('loggerhead_fetch_sessions')).toBe(1)
+  })
+
+  test('gets the quota of ten windows in one response, and its whole quota in the long run', async () => {
+    await limit(ME, { consumer_byte_rate: 18_100 })
+    const received = []
+    for (let second = 0; second < 60; second++) {
+      const topics = [
+        { topic: 't', partitions: [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 1 << 20 }] },
+      ]
+      // A new connection is not muted.
+      const { responses } = await (await connect()).request(Fetch, 11, { maxWaitMs: 0, minBytes: 1, topics })
+      if (responses[0]) received.push(valuesOf(responses[0].partitions[0]!.records).length)
+      await clock.advance(1_000)
+    }
+    expect(received).toEqual([3, 3, 3, 3, 3, 3])
   })
 
   test('gets a batch that is larger than its quota without waiting for more records', async () => {

@@ -36,11 +36,10 @@ export interface ThrottleOptions {
 
 export type ThrottleKind = 'produce' | 'fetch' | 'request' | 'controller-mutation' | 'connection' | 'disk'
 
-/**
- * The largest size of a fetch response, as a fraction of the bytes that the quota allows in one window. If
- * responses are small, a client receives records at a steady rate.
- */
-const FETCH_SHARE = 1 / 4
+/** The size of a response that causes only a short wait, as a fraction of the quota of one window. */
+const STEADY_WINDOWS = 1 / 4
+/** The longest time for which a client saves up its quota before it gets a response. */
+const ADVANCE_MS_MAX = 500
 /** The longest throttle time in milliseconds that fits into a response. */
 const THROTTLE_MS_MAX = 2 ** 31 - 1
 
@@ -50,19 +49,40 @@ interface Caller {
   readonly session: { readonly user: string; readonly listenerName: string; mute(ms: number): void }
 }
 
-/** The usage of an account, and the wait that the clients of services have incurred on it. */
-class Account extends RateMeter {
-  #waitUntil = 0
+/** A time until which a client must wait. */
+class Wait {
+  #until = 0
   /** The quota from which the wait was computed. The wait does not apply under any other. */
-  #waitLimit = 0
+  #limit = 0
 
-  extendWait(ms: number, limit: number, now: number): void {
-    this.#waitUntil = now + Math.max(ms, this.waitMs(limit, now))
-    this.#waitLimit = limit
+  extend(ms: number, limit: number, now: number): void {
+    this.#until = now + Math.max(ms, this.remainingMs(limit, now))
+    this.#limit = limit
   }
 
-  waitMs(limit: number, now: number): number {
-    return limit === this.#waitLimit ? Math.max(0, this.#waitUntil - now) : 0
+  remainingMs(limit: number, now: number): number {
+    return limit === this.#limit ? Math.max(0, Math.ceil(this.#until - now)) : 0
+  }
+}
+
+/** The usage of an account. */
+class Account extends RateMeter {
+  /** The wait that the clients of services have incurred. */
+  readonly serviceWait = new Wait()
+  /** Lasts until what was borrowed is paid for, even if the windows forget it earlier. */
+  readonly #debt = new Wait()
+
+  /**
+   * Like `take`, but a large amount is mostly paid for afterwards. A client that had to save up for responses
+   * as large as all windows would get only half of its quota.
+   */
+  borrow(amount: number, limit: number, now: number): number {
+    const advance = Math.min(amount, (limit * ADVANCE_MS_MAX) / 1_000)
+    const delayMs = Math.max(this.delayMs(limit, now, advance), this.#debt.remainingMs(limit, now))
+    if (delayMs > 0) return delayMs
+    this.record(amount, now)
+    this.#debt.extend(this.delayMs(limit, now), limit, now)
+    return 0
   }
 }
 
@@ -118,12 +138,24 @@ export class Throttle {
     return diskMs > quotaMs ? this.#mute(caller, 'disk', diskMs) : this.#mute(caller, 'produce', quotaMs)
   }
 
-  /** Returns the largest number of record bytes that a fetch response may contain. */
+  /**
+   * Returns the largest number of record bytes that a Fetch response may contain. As in Kafka, this is the
+   * quota of all windows but one.
+   */
   fetchBytesMax(caller: Caller): number {
+    return this.#fetchBytesIn(isService(caller) ? STEADY_WINDOWS : this.#options.windows.count - 1, caller)
+  }
+
+  /** Returns the same for a client that cannot wait for long, because it has locks to renew. */
+  steadyBytesMax(caller: Caller): number {
+    return this.#fetchBytesIn(STEADY_WINDOWS, caller)
+  }
+
+  #fetchBytesIn(windows: number, caller: Caller): number {
     if (!this.#limits.has(QuotaKey.CONSUMER_BYTE_RATE)) return Number.POSITIVE_INFINITY
     const found = this.#find(QuotaKey.CONSUMER_BYTE_RATE, caller)
     if (!found) return Number.POSITIVE_INFINITY
-    return Math.max(1, Math.floor(((found.limit * this.#options.windows.ms) / 1_000) * FETCH_SHARE))
+    return Math.max(1, Math.floor(((found.limit * this.#options.windows.ms) / 1_000) * windows))
   }
 
   /**
@@ -135,8 +167,8 @@ export class Throttle {
     const found = this.#find(QuotaKey.CONSUMER_BYTE_RATE, caller)
     if (!found) return 0
     const account = this.#fetched.of(found.account)
-    const delayMs = account.take(bytes, found.limit, this.#now)
-    if (isService(caller)) account.extendWait(delayMs, found.limit, this.#now)
+    const delayMs = account.borrow(bytes, found.limit, this.#now)
+    if (isService(caller)) account.serviceWait.extend(delayMs, found.limit, this.#now)
     return this.#mute(caller, 'fetch', delayMs)
   }
 
@@ -149,13 +181,13 @@ export class Throttle {
     const account = this.#fetched.of(found.account)
     if (bytes > 0) {
       account.record(bytes, this.#now)
-      account.extendWait(
+      account.serviceWait.extend(
         this.#count('fetch', account.delayMs(found.limit, this.#now)),
         found.limit,
         this.#now,
       )
     }
-    return account.waitMs(found.limit, this.#now)
+    return account.serviceWait.remainingMs(found.limit, this.#now)
   }
 
   /** Whether any client has a quota on request time. */
@@ -173,7 +205,7 @@ export class Throttle {
     // As in Kafka, the throttle time is at most the length of one window. Request times are measured too
     // roughly to justify a longer one.
     const delayMs = Math.min(neededMs, this.#options.windows.ms)
-    if (isService(caller)) account.extendWait(delayMs, found.limit, this.#now)
+    if (isService(caller)) account.serviceWait.extend(delayMs, found.limit, this.#now)
     return this.#mute(caller, 'request', delayMs)
   }
 
@@ -185,7 +217,7 @@ export class Throttle {
   serviceWaitMs(caller: Caller, apiKey: number): number {
     const waitMs = (key: ClientQuotaKey, accounts: QuotaAccounts<Account>) => {
       const found = this.#find(key, caller)
-      return (found && accounts.find(found.account)?.waitMs(found.limit, this.#now)) ?? 0
+      return (found && accounts.find(found.account)?.serviceWait.remainingMs(found.limit, this.#now)) ?? 0
     }
     return Math.max(
       waitMs(QuotaKey.REQUEST_PERCENTAGE, this.#worked),
@@ -247,7 +279,7 @@ export class Throttle {
     const account = this.#produced.of(found.account)
     account.record(bytes, this.#now)
     const delayMs = account.delayMs(found.limit, this.#now)
-    if (isService(caller)) account.extendWait(delayMs, found.limit, this.#now)
+    if (isService(caller)) account.serviceWait.extend(delayMs, found.limit, this.#now)
     return delayMs
   }
 

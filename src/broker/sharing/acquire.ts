@@ -62,7 +62,7 @@ export class Acquisition {
     this.#bytesLeft = Math.min(
       request.maxBytes,
       config.value('fetch.max.bytes'),
-      throttle.fetchBytesMax(context),
+      throttle.steadyBytesMax(context),
     )
   }
 
