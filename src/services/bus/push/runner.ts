@@ -10,6 +10,7 @@
  */
 
 import type { Timer } from '../../../base/clock.ts'
+import { Digest } from '../../../base/digest.ts'
 import { commitOffsets } from '../../../client/group-offsets.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
@@ -49,6 +50,8 @@ export class Runner {
   readonly #host: Host
   readonly #resources: PushResources
   readonly #memory: DeliveryMemory
+  /** By the topic of the dead letters, which is null for dropped events. */
+  readonly #givenUp: Digest<string | null>
   #window: MemoryLease | undefined
   readonly #stopping = new AbortController()
   /** Due times outlast this broker, so they are wall times. But a jump of the clock must not move them. */
@@ -72,6 +75,7 @@ export class Runner {
     this.#epochMs = host.clock.wall() - host.clock.mono()
     this.name = store.name
     this.definition = definition
+    this.#givenUp = new Digest(host.clock, (...report) => this.#logGivenUp(...report))
     const effects: Effects = {
       send: task => void this.#withMemoryFor(task, () => this.#send(task)),
       bury: task => void this.#withMemoryFor(task, () => this.#bury(task)),
@@ -200,6 +204,7 @@ export class Runner {
   async stop(): Promise<void> {
     if (this.#isStopped) return
     this.#stopping.abort()
+    this.#givenUp.flush()
     this.#window?.resize(0)
     this.#resources.running--
     this.#resources.connections -= this.#connections
@@ -331,9 +336,22 @@ export class Runner {
     this.#problems.deadLetter = failure
       ? `a dead letter cannot be written to ${topic}: ${failure.message}`
       : undefined
-    if (!failure) this.ledger.counts[topic === null ? 'dropped' : 'deadLetters']++
+    if (failure) {
+      const fields = { event: 'push-dead-letter-failed', subscription: this.name }
+      const text = `the subscription ${this.name} keeps an event, because ${this.#problems.deadLetter}`
+      this.#host.logger.limited(`push-dead-letter ${this.name}`, fields, text)
+    } else {
+      this.ledger.counts[topic === null ? 'dropped' : 'deadLetters']++
+      this.#givenUp.add(topic, `${task.place.topic}-${task.place.partition}@${task.offset}`)
+    }
     this.delivery.buried(task, !failure, this.#now())
     this.proceed()
+  }
+
+  #logGivenUp(topic: string | null, records: number, places: string): void {
+    const fate = topic === null ? 'without dead letters' : `with dead letters in ${topic}`
+    const fields = { event: 'push-events-given-up', subscription: this.name, records }
+    this.#host.logger.warn(fields, `the subscription ${this.name} gives up ${places}, ${fate}`)
   }
 
   #noteWrite(error: unknown): void {

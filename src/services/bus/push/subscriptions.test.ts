@@ -496,3 +496,21 @@ test('sinks that never respond get a limited number of connections, and stop no 
     },
     { settings: { 'loggerhead.events.push.connections.max': '16' } },
   ))
+
+test('logs each event that it gives up', () => {
+  const { lines, logger } = loggedLines()
+  return PushScene.play(
+    async scene => {
+      await scene.put({ deadLetterTopic: null, concurrency: 1 })
+      scene.respond = () => 400
+      await scene.publish('a b c', { thenMs: 2_000 })
+      expect(lines.filter(line => line.includes('given-up'))).toEqual(
+        ['orders-0@0', 'orders-0@1, orders-0@2'].map(
+          places =>
+            `warn push-events-given-up: the subscription billing gives up ${places}, without dead letters`,
+        ),
+      )
+    },
+    { logger },
+  )
+})
