@@ -38,7 +38,17 @@ const STATE_NAMES = new Map<number, string>(
 export class DeliveryScript {
   readonly group = {
     settings: SETTINGS,
-    counts: { gap: 0, accept: 0, release: 0, reject: 0, renew: 0, delivered: 0, expired: 0, exhausted: 0 },
+    counts: {
+      gap: 0,
+      accept: 0,
+      release: 0,
+      reject: 0,
+      renew: 0,
+      delivered: 0,
+      expired: 0,
+      exhausted: 0,
+      deleted: 0,
+    },
   }
   log: LogBatch[] = []
   stored: Deliveries = { startOffset: 0, deliveryCompleteCount: 0, stateBatches: [] }
@@ -61,7 +71,7 @@ export class DeliveryScript {
     const batches = this.log.filter(({ last }) => last >= from)
     if (batches.length === 0) return []
     const read = { from, to: batches.at(-1)!.last + 1, batches }
-    const selection = this.core.select(read, { records, isExact, hasOthers })
+    const selection = this.core.select(read, { records, isExact, hasOthers, takesSuspect: !hasOthers })
     this.core.lock(selection, memberId, this.now)
     return selection.acquired
   }

@@ -40,7 +40,7 @@ const errorIn = (answer: { errorCode: number }) => errorOf(answer.errorCode)
 
 export class QueueScene {
   readonly cluster: SimulatedCluster
-  /** The warnings of the brokers whose rate a real logger would limit. */
+  /** The warnings of the brokers. */
   readonly warnings: string[] = []
 
   private constructor(cluster: SimulatedCluster) {
@@ -51,7 +51,11 @@ export class QueueScene {
     const { brokers = 1, partitions = 1, settings, group } = shape
     const cluster = new SimulatedCluster(1, settings, brokers)
     const scene = new QueueScene(cluster)
-    cluster.logger = { ...silentLogger, limited: (_cause, _fields, text) => void scene.warnings.push(text) }
+    cluster.logger = {
+      ...silentLogger,
+      warn: (_fields, text) => void scene.warnings.push(text),
+      limited: (_cause, _fields, text) => void scene.warnings.push(text),
+    }
     const play = async () => {
       await Promise.all(cluster.nodes.map(nodeId => cluster.start(nodeId)))
       const others = cluster.nodes.slice(0, 3)

@@ -69,7 +69,7 @@ async function serve(request: Request, context: RequestContext) {
   const [acknowledged] = await Promise.all([acknowledging, fetches && acquisition.run()])
   if (isClosing) await sessions.close(session)
   else if (fetches) await acquisition.finish()
-  const { results, throttleTimeMs } = acquisition
+  const { results, throttleTimeMs, hasSuspect } = acquisition
   for (const [key, { topicId, index, errorCode, errorMessage }] of acknowledged) {
     const result = results.get(key) ?? new PartitionResult(topicId, index)
     result.acknowledgeErrorCode = errorCode
@@ -78,7 +78,14 @@ async function serve(request: Request, context: RequestContext) {
   }
   const { responses, nodeEndpoints } = topicsOf(results.values(), context)
   const acquisitionLockTimeoutMs = queues.settingsOf(sender.groupId).lockMs
-  return { throttleTimeMs, errorCode: ErrorCode.NONE, acquisitionLockTimeoutMs, responses, nodeEndpoints }
+  return {
+    throttleTimeMs,
+    errorCode: ErrorCode.NONE,
+    acquisitionLockTimeoutMs,
+    responses,
+    nodeEndpoints,
+    hasSuspect,
+  }
 }
 
 /** Opens or finds the session of a request, and brings its partitions up to date. */

@@ -13,6 +13,7 @@ import type { Readiness } from '../../cluster/readiness.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { Server } from '../connections/server.ts'
 import type { SettingsAgreement } from '../settings/agreement.ts'
+import type { Sharing } from '../sharing/open-sharing.ts'
 
 /**
  * A condition that must be met before the broker is ready. If it is not met, `reason` says why. A condition
@@ -55,7 +56,7 @@ export interface HealthParts extends BrokerParts {
 }
 
 export function healthOf(
-  parts: BrokerParts & ClusterParts & { directories: readonly LogDirectory[] },
+  parts: BrokerParts & ClusterParts & { directories: readonly LogDirectory[]; sharing: Sharing },
 ): readonly HealthCheck[] {
   return [
     ...checksOf({ ...parts, clusterHealth: clusterHealthOf(parts) }),
@@ -65,6 +66,7 @@ export function healthOf(
     ...warning('cluster id', parts.cluster.quorum?.twins.problem),
     ...warning('settings', parts.agreement.problem),
     ...warning('clock', parts.time.problem),
+    ...warning('queues', parts.sharing.queues.recentLoss),
   ]
 }
 

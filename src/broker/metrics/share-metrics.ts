@@ -78,6 +78,11 @@ function registerCounters(metrics: Metrics, queues: Queues): void {
     'exhausted',
   )
   counter(
+    'loggerhead_share_group_skipped_records_total',
+    'Offsets that were deleted before a share group had finished them.',
+    'deleted',
+  )
+  counter(
     'loggerhead_share_group_dead_letters_total',
     'Dead letters that were written for a share group.',
     'deadLetters',

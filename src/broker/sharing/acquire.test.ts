@@ -164,8 +164,52 @@ test('goes on after deleted records, and still takes the acknowledgements of tho
       'NONE',
     ])
     expect(await scene.offsets()).toEqual(['from 8, lag 2'])
-    expect(scene.warnings.join()).toContain('jobs-0 of the share group g skips records from offset 1 to 7')
+    await scene.cluster.pause(1_000)
+    const lines = ['1', '3-7'].map(
+      offsets =>
+        `jobs-0 of the share group g gives up the records at ${offsets}: they were deleted before it finished them`,
+    )
+    expect(scene.warnings).toEqual(lines)
+    expect(scene.leader.health()).toContainEqual({ name: 'queues', ok: true, reason: lines[1] })
+    expect(await scene.leader.metrics()).toContain('skipped_records_total{consumergroup="g"} 6')
   }))
+
+test('a suspect gets a member to itself, and the other members go on', () =>
+  QueueScene.play({ partitions: 2, group: { 'share.delivery.count.limit': 2 } }, async scene => {
+    const [dead, a, b] = [await scene.worker('dead'), await scene.worker('a'), await scene.worker('b')]
+    await scene.produce(3)
+    expect([await dead.fetch(2), await a.fetch()]).toEqual(['0-1', '2'])
+    dead.connection.close()
+    await scene.produce(2, 1)
+    await scene.cluster.pause(100)
+    expect([await a.fetch(100, 200), await b.fetch(), await b.fetch()]).toEqual(['', '0#2', ''])
+    await a.send('accept', 2)
+    expect([await a.fetch(), await a.fetch()]).toEqual(['1#2', ''])
+    await b.send('accept', 0)
+    expect(await b.fetch()).toBe('1:0-1')
+  }))
+
+test('logs each record that is rejected, or whose last delivery is released, expires or loses its member', () =>
+  QueueScene.play(
+    { group: { 'share.delivery.count.limit': 2, 'share.record.lock.duration.ms': 2_000 } },
+    async scene => {
+      const a = await scene.worker('a')
+      await scene.produce(4)
+      await a.fetch()
+      await a.send('reject', 0)
+      await a.send('release', 1, 3)
+      expect(await a.fetch(2), 'released records are no suspects').toBe('1-2#2')
+      await a.send('release', 1)
+      await scene.cluster.pause(3_500)
+      await a.fetch()
+      a.connection.close()
+      await scene.cluster.pause(100)
+      expect(scene.warnings.map(line => line.split('gives up the records at ')[1])).toEqual([
+        '0: a member has rejected them',
+        ...[1, 2, 3].map(offset => `${offset}: their last delivery has failed`),
+      ])
+    },
+  ))
 
 test('begins at the records of the last hour with by_duration', () =>
   QueueScene.play({ group: { 'share.auto.offset.reset': 'by_duration:PT59M60.5S' } }, async scene => {

@@ -8,7 +8,10 @@
  * Waiting fetches form a line in each queue. New records wake only the first one, so that an append costs
  * the same with 200 idle workers as with one.
  *
- * Invariant: a fetch whose session is over acquires nothing.
+ * Invariants:
+ * - A fetch whose session is over acquires nothing.
+ * - A member that holds a suspect (`SharePartition`) holds no other record. While a suspect is next in one
+ *   of its queues, it gets no others either. Otherwise a busy member would never be free for it.
  */
 
 import { isPromise } from '../../base/built-ins.ts'
@@ -32,11 +35,15 @@ const FIRST_READ_BYTES = 256 << 10
 const READ_BYTES_MIN = 4 << 10
 /** A read is this much larger than the size of the last records suggests. */
 const READ_MARGIN = 1.1
+/** The time after which a fetch that is held back for a suspect looks again. */
+const HELD_BACK_MS = 50
 
 export class Acquisition {
   /** The partitions that the response must name, by `keyOf`. */
   readonly results = new Map<string, PartitionResult>()
   throttleTimeMs = 0
+  /** Whether the member must finish its records of other brokers, and then come for a suspect. */
+  hasSuspect = false
   readonly #request: RequestOf<typeof ShareFetch>
   readonly #session: ShareSession
   readonly #context: RequestContext
@@ -51,6 +58,9 @@ export class Acquisition {
   #lastingErrors = 0
   /** Whether the response could not grow, and must be sent at once. */
   #isFull = false
+  /** Whether the member gets nothing until it has finished the records that it holds. */
+  #isHeldBack = false
+  #takesSuspect = false
 
   constructor(request: RequestOf<typeof ShareFetch>, session: ShareSession, context: RequestContext) {
     const { clock, config, throttle } = context.broker
@@ -81,9 +91,10 @@ export class Acquisition {
           clock.mono() - this.#arrivedAt,
           waitMsMax,
         )
-        if (this.results.size > this.#lastingErrors || this.#isFull || this.#isOver) break
+        if (this.results.size > this.#lastingErrors || this.#isFull || this.hasSuspect || this.#isOver) break
         // The offsets that were read had no records, or a queue has got some meanwhile.
-        const hasMore = maxRecords > 0 && partitions.values().some(({ queue }) => queue?.hasRecords)
+        const hasMore =
+          maxRecords > 0 && !this.#isHeldBack && partitions.values().some(({ queue }) => queue?.hasRecords)
         if (remainingMs <= (hasMore ? -SKIP_MS : 0)) break
         await (hasMore ? turnBudget.pause() : this.#wait(remainingMs))
       }
@@ -109,12 +120,25 @@ export class Acquisition {
       await this.#context.broker.turnBudget.pause()
     }
     if (opening.length > 0) await Promise.all(opening)
-    for (const one of partitions) {
+    for (const one of this.#choose(partitions)) {
       if (this.#isFull || this.#recordsLeft <= 0 || this.#isOver) return
       if (!one.queue?.hasRecords || this.#hasResult(one)) continue
       const taking = this.#guard(one, () => this.#take(one, one.queue!))
       if (taking) await taking
     }
+  }
+
+  /** Returns the partitions from which the member may get records now. */
+  #choose(partitions: SessionPartition[]): SessionPartition[] {
+    const session = this.#session
+    const suspect = partitions.find(
+      one => one.queue?.core?.isSuspectNext && one.queue.hasRecords && !this.#hasResult(one),
+    )
+    this.#takesSuspect = suspect !== undefined
+    this.hasSuspect = this.#takesSuspect && this.#request.fetchesElsewhere
+    this.#isHeldBack = suspect ? this.hasSuspect || session.holdsRecords : session.holdsSuspect
+    if (this.#isHeldBack) return []
+    return suspect ? [suspect] : partitions
   }
 
   #hasResult({ topicId, index }: Place): boolean {
@@ -184,7 +208,8 @@ export class Acquisition {
     const { core, partition } = queue
     if (!core || !queue.hasRecords) return undefined
     const afterGap = this.#context.broker.gaps?.skip(partition, core.nextOffset) ?? 0
-    if (core.nextOffset < afterGap) queue.change(() => core.discard(core.nextOffset, afterGap - 1))
+    if (core.nextOffset < afterGap)
+      queue.change(() => core.discard(core.nextOffset, afterGap - 1, () => false))
     queue.skipDeleted()
     return core.nextOffset < limitOf(partition, queue.settings) ? core.nextOffset : undefined
   }
@@ -238,6 +263,7 @@ export class Acquisition {
       records: this.#recordsLeft,
       isExact: this.#request.shareAcquireMode === RECORD_LIMIT,
       hasOthers: this.#hasRecords,
+      takesSuspect: this.#takesSuspect,
     }
     const read = { from: offset, to: slice.nextOffset, batches: batchesOf(slice) }
     const selection = queue.change(core => core.select(read, demand))
@@ -249,6 +275,7 @@ export class Acquisition {
     this.#isFull = this.throttleTimeMs > 0 || selection.isIsolated
     if (this.throttleTimeMs > 0) return false
     queue.change((core, now) => core.lock(selection, this.#session.memberId, now))
+    this.#session.suspectQueue = this.#takesSuspect && selection.isIsolated ? queue : undefined
     queue.bytesPerRecord = bytes / batches.reduce((sum, { first, last }) => sum + last - first + 1, 0)
     queue.partition.traffic.fetchRequests++
     queue.partition.traffic.bytesOut += bytes
@@ -275,10 +302,14 @@ export class Acquisition {
         for (const queue of queues) queue?.unwait(wake)
         resolve()
       }
-      const timer = clock.after(ms, wake, 'share-fetch-wait')
+      const timer = clock.after(this.#isHeldBack ? Math.min(ms, HELD_BACK_MS) : ms, wake, 'share-fetch-wait')
       session.wake?.()
       session.wake = wake
-      for (const queue of queues) queue?.wait(wake)
+      // A fetch that is held back stays out of the lines, and passes on the turn that may have woken it.
+      for (const queue of queues) {
+        if (this.#isHeldBack) queue?.offer()
+        else queue?.wait(wake)
+      }
     })
   }
 

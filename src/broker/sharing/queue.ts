@@ -11,11 +11,17 @@
  * - `saved` resolves only when all earlier changes are durable. A queue that has ended confirms nothing.
  */
 import { type Clock, nextTurn } from '../../base/clock.ts'
+import { Digest } from '../../base/digest.ts'
 import type { Logger } from '../../base/logger.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { Deadlines, Sleeper } from '../../coordinator/deadlines.ts'
-import { type DeliveryCounts, SharePartition } from '../../coordinator/delivery/share-partition.ts'
+import { sizeOf } from '../../coordinator/delivery/ranges.ts'
+import {
+  type DeliveryCounts,
+  type GivenUp,
+  SharePartition,
+} from '../../coordinator/delivery/share-partition.ts'
 import type { Deliveries } from '../../coordinator/delivery/state-batches.ts'
 import type { Epochs, ShareKey } from '../../coordinator/share-state/share-state.ts'
 import { errorCodeOf } from '../../protocol/error-code-of.ts'
@@ -33,6 +39,8 @@ export interface QueueWorld {
   readonly deadLetters: DeadLetters
   /** Counts the delivered and unfinished records of all queues. */
   addUnfinished(records: number): void
+  /** Tells health that unfinished records were deleted. */
+  noteLoss(topicId: string, text: string): void
   onEnd(queue: Queue): void
 }
 
@@ -49,6 +57,11 @@ const LETTER_RETRY_MS_MAX = 5_000
 const COUNTED_MAX = 30_000
 const STALL_RETRY_MS = 100
 const BUCKET_WAIT_MS = 500
+const CAUSES = {
+  reject: { event: 'share-records-given-up', why: 'a member has rejected them' },
+  exhausted: { event: 'share-records-given-up', why: 'their last delivery has failed' },
+  deleted: { event: 'share-records-skipped', why: 'they were deleted before it finished them' },
+} as const
 
 export class Queue implements Sleeper, LetterSource {
   readonly group: QueueGroup
@@ -78,6 +91,7 @@ export class Queue implements Sleeper, LetterSource {
   #ledAt = Number.NEGATIVE_INFINITY
   /** The offset whose batch is on its way from the bucket. */
   #coldOffset = -1
+  #givenUp: Digest<GivenUp['cause']> | undefined
   #users = 0
   #unfinished = 0
   #isWriting = false
@@ -166,6 +180,7 @@ export class Queue implements Sleeper, LetterSource {
     const { core } = this
     if (!core) throw this.error ?? new KafkaError('INVALID_RECORD_STATE', 'The partition has a new leader.')
     const result = run(core, this.#world.clock.mono())
+    for (const one of core.takeGivenUp()) this.#noteGivenUp(one)
     this.#count(Math.min(core.ranges.unfinished, COUNTED_MAX))
     this.#world.deadlines.watch(this)
     if (core.hasChanges) {
@@ -213,10 +228,7 @@ export class Queue implements Sleeper, LetterSource {
   /** Finishes the available records that retention or an operator has deleted. */
   skipDeleted(): void {
     const [first, start] = [this.core?.nextOffset ?? Infinity, this.partition.logStartOffset]
-    if (first >= start) return
-    this.change(core => core.discard(first, start - 1))
-    const text = `skips records from offset ${first} to ${start - 1}, which were deleted before it finished them`
-    this.#warn({ event: 'share-records-skipped' }, text)
+    if (first < start) this.change(core => core.discard(first, start - 1, () => true))
   }
 
   archive(first: number, last: number, letters: number): void {
@@ -230,6 +242,7 @@ export class Queue implements Sleeper, LetterSource {
     if (this.error) return
     this.error = error
     this.core = undefined
+    this.#givenUp?.flush()
     this.#count(0)
     this.partition.unwatch(this.offer)
     this.#world.deadlines.forget(this)
@@ -392,14 +405,28 @@ export class Queue implements Sleeper, LetterSource {
     if (growth !== 0) this.#world.addUnfinished(growth)
   }
 
+  #noteGivenUp(range: GivenUp): void {
+    const { first, last, cause } = range
+    this.#givenUp ??= new Digest(this.#world.clock, (...report) => this.#logGivenUp(...report))
+    this.#givenUp.add(cause, first === last ? `${first}` : `${first}-${last}`, sizeOf(range))
+  }
+
+  #logGivenUp(cause: GivenUp['cause'], records: number, offsets: string): void {
+    const { topic, topicId, index: partition } = this.partition
+    const { event, why } = CAUSES[cause]
+    const text = `${this.#name} gives up the records at ${offsets}: ${why}`
+    this.#world.logger.warn({ event, group: this.groupId, topic, partition, records, offsets }, text)
+    if (cause === 'deleted') this.#world.noteLoss(topicId, text)
+  }
+
+  get #name(): string {
+    return `${this.partition.topic}-${this.partition.index} of the share group ${this.groupId}`
+  }
+
   #warn({ event }: { event: string }, text: string): void {
     const { topic, index: partition } = this.partition
     const fields = { event, group: this.groupId, topic, partition }
-    this.#world.logger.limited(
-      `${event} ${this.groupId}`,
-      fields,
-      `${topic}-${partition} of the share group ${this.groupId} ${text}`,
-    )
+    this.#world.logger.limited(`${event} ${this.groupId}`, fields, `${this.#name} ${text}`)
   }
 }
 

@@ -35,6 +35,8 @@ const SMALL_WINDOW = 20
 /** The windows have their own size again when this part of the limit is in use. */
 const RESUME_RATIO = 0.75
 const IDLE_GROUPS_MAX = 1_000
+/** The time for which health reports a loss. */
+const WARNING_MS = 3_600_000
 
 export class Queues {
   readonly groups = new Map<string, LoadedGroup>()
@@ -46,6 +48,7 @@ export class Queues {
   /** A queue counts for the user whose fetch has loaded it. */
   readonly #owners = new Map<Queue, Owner>()
   readonly #quota = new OwnerQuota()
+  #loss: { readonly topicId: string; readonly text: string; readonly untilMs: number } | undefined
   #unfinished = 0
   #isFull = false
   #isClosed = false
@@ -61,6 +64,9 @@ export class Queues {
       deadLetters,
       deadlines,
       addUnfinished: records => this.#addUnfinished(records),
+      noteLoss: (topicId, text) => {
+        this.#loss = { topicId, text, untilMs: clock.mono() + WARNING_MS }
+      },
       onEnd: one => this.#remove(one),
     }
     const resign = (partition: Partition) => this.#endAll(partition, new KafkaError('NOT_LEADER_OR_FOLLOWER'))
@@ -69,6 +75,7 @@ export class Queues {
     cluster.onTopicDeleted.subscribe(({ topicId }) => {
       for (const partition of this.#byPartition.keys())
         if (partition.topicId === topicId) this.#endAll(partition, new KafkaError('UNKNOWN_TOPIC_ID'))
+      if (this.#loss?.topicId === topicId) this.#loss = undefined
     })
     options.agreement.onChange.subscribe(() => this.#refreshAll())
     cluster.onConfigsChanged.subscribe((type, name) => {
@@ -84,6 +91,11 @@ export class Queues {
   /** The number of delivered and unfinished records in all queues. */
   get unfinished(): number {
     return this.#unfinished
+  }
+
+  /** Describes the latest deletion of unfinished records, if there was one in the last hour. */
+  get recentLoss(): string | undefined {
+    return this.#loss && this.#options.clock.mono() < this.#loss.untilMs ? this.#loss.text : undefined
   }
 
   settingsOf(groupId: string): QueueSettings {
@@ -184,5 +196,5 @@ function newGroup(id: string, settings: QueueSettings, counts = noCounts()): Loa
 
 function noCounts(): QueueGroup['counts'] {
   const acknowledged = { gap: 0, accept: 0, release: 0, reject: 0, renew: 0 }
-  return { ...acknowledged, delivered: 0, expired: 0, exhausted: 0, deadLetters: 0 }
+  return { ...acknowledged, delivered: 0, expired: 0, exhausted: 0, deleted: 0, deadLetters: 0 }
 }

@@ -49,6 +49,8 @@ export class ShareSession {
   readonly partitions = new Map<string, SessionPartition>()
   /** The queues of former partitions, in which the member may still have locks. */
   formerQueues = new Map<string, Queue>()
+  /** The queue from which the member has got a suspect, and no record since. */
+  suspectQueue: Queue | undefined
   nextEpoch = 1
   isOver = false
   /** Set while a fetch waits. Ends the wait. */
@@ -60,6 +62,22 @@ export class ShareSession {
     this.owner = owner
     this.groupId = groupId
     this.memberId = memberId
+  }
+
+  /** The queues in which the member may have locks. */
+  get queues(): Queue[] {
+    return [
+      ...this.formerQueues.values(),
+      ...this.partitions.values().flatMap(({ queue }) => (queue ? [queue] : [])),
+    ]
+  }
+
+  get holdsRecords(): boolean {
+    return this.queues.some(({ core }) => core?.hasLocksOf(this.memberId))
+  }
+
+  get holdsSuspect(): boolean {
+    return this.suspectQueue?.core?.hasLocksOf(this.memberId) ?? false
   }
 }
 
@@ -95,6 +113,7 @@ export class ShareSessions {
     const session = new ShareSession(groupId, memberId, owner)
     this.#counts.add(owner, 1)
     if (old) session.formerQueues = old.formerQueues
+    session.suspectQueue = old?.suspectQueue
     this.#sessions.set(name, session)
     this.#bind(session, connection)
     return session
@@ -141,12 +160,8 @@ export class ShareSessions {
   async close(session: ShareSession): Promise<void> {
     if (session.isOver) return
     const saves = []
-    const queues = [
-      ...session.formerQueues.values(),
-      ...session.partitions.values().map(({ queue }) => queue),
-    ]
-    for (const queue of this.#isStopping ? [] : queues) {
-      if (!queue?.core) continue
+    for (const queue of this.#isStopping ? [] : session.queues) {
+      if (!queue.core) continue
       queue.change((core, now) => core.releaseAll(session.memberId, now))
       saves.push(queue.saved())
     }

@@ -397,3 +397,38 @@ test.each([1, 2, 3])(
       expect(await describeGroup(cluster.client, 'g')).toMatchObject({ state: 'Empty' })
     }, THREE_LEADERS),
 )
+
+test.each([
+  { fate: 'kills', replicas: [[1]], workers: 1, limit: 5 },
+  { fate: 'kills', replicas: THREE_LEADERS, workers: 2, limit: 2 },
+  { fate: 'freezes', replicas: THREE_LEADERS, workers: 1, limit: 3 },
+])('a job that $fate its worker is given up alone: $workers workers, $limit attempts', example =>
+  play(async (scene, cluster) => {
+    const { fate, replicas, workers, limit } = example
+    for (const partition of replicas.keys())
+      await scene.add(
+        numbers(60).filter(value => Number(value) % replicas.length === partition),
+        partition,
+      )
+    const options = { concurrency: 20, config: { 'share.delivery.count.limit': limit } }
+    let started = 0
+    const start = () => {
+      const name = `worker-${started++}`
+      const handler = async ({ value }: Job) => {
+        const host = scene.hosts.get(name)!
+        const isPoison = String(value) === '3'
+        await new Promise<void>(resolve => host.clock.after(isPoison ? 100 : 200, resolve, 'job'))
+        if (!isPoison) return
+        if (fate === 'kills') host.kill()
+        else host.cutPower()
+        start()
+        await never()
+      }
+      void scene.work(handler, options, name)
+    }
+    while (started < workers) start()
+    await scene.confirm(59, 60_000)
+    expect(new Set(scene.confirmed).size).toBe(59)
+    await cluster.until(() => started === workers + limit)
+  }, example.replicas),
+)

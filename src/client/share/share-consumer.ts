@@ -8,6 +8,9 @@
  * Requests leave at the end of a turn of the event loop. Records that are acknowledged in one turn therefore
  * share a request, which also fetches their successors.
  *
+ * A leader gives a suspect, which may have ended its last member, only to a member that holds nothing else.
+ * It cannot see the records of other leaders, so with several of them the consumer has to ensure that.
+ *
  * After `start`, the consumer never gives up. It follows leaders and coordinators, and opens new sessions.
  */
 import { type Clock, type Timer, withinTime } from '../../base/clock.ts'
@@ -52,6 +55,8 @@ export class ShareConsumer {
   readonly #sessions = new Map<number, ShareSession>()
   /** The sessions whose fetch has reserved demand. */
   readonly #fetching = new Set<ShareSession>()
+  /** The session that has asked for a suspect. No other one fetches until it is done with it. */
+  #isolated: ShareSession | undefined
   #assignment: Assignment = []
   #demand = 0
   #isFetching = true
@@ -170,10 +175,32 @@ export class ShareConsumer {
     this.#clock.soon(() => {
       this.#isAwake = false
       for (const [leader, session] of this.#sessions) if (session.isEnded) this.#sessions.delete(leader)
-      if (this.#isFetching && !this.#isPaused && this.#demand > 0) this.#divideDemand()
+      if (this.#isFetching && !this.#isPaused && this.#demand > 0) this.#startFetches()
       for (const session of this.#sessions.values()) if (session.isReady) session.maintain()
       this.#waiters = this.#waiters.filter(({ isMet, resolve }) => !isMet() || void resolve())
     })
+  }
+
+  #startFetches(): void {
+    const isolated = this.#isolated
+    if (isolated && this.#isBusy(isolated)) return
+    this.#isolated = undefined
+    const all = [...this.#sessions.values()].filter(session => session.canFetch)
+    const withSuspect = all.find(session => session.hasSuspect)
+    if (withSuspect) this.#isolate(withSuspect)
+    else this.#divideDemand(all)
+  }
+
+  /** Fetches a suspect when all other records are done. Until then, asks whether another member has it. */
+  #isolate(session: ShareSession): void {
+    if (!session.isReady) return
+    if (!this.#sessions.values().some(one => this.#isBusy(one))) this.#isolated = session
+    if (this.#isolated || this.#clock.mono() - session.fetchedMs >= TURN_MS) void this.#fetch(session, 1, 0)
+    else this.#wakeAfterTurn()
+  }
+
+  #isBusy(session: ShareSession): boolean {
+    return session.holdsRecords || this.#fetching.has(session)
   }
 
   /**
@@ -181,8 +208,7 @@ export class ShareConsumer {
    * with a backlog get all of it, and the others are only asked now and then. Without a backlog, each
    * leader waits for one record.
    */
-  #divideDemand(): void {
-    const all = [...this.#sessions.values()].filter(session => session.canFetch)
+  #divideDemand(all: readonly ShareSession[]): void {
     const ready = all.filter(session => session.isReady).sort((a, b) => a.fetchedMs - b.fetchedMs || 0)
     const busy = all.filter(session => session.hasBacklog).length
     const share = Math.ceil(this.#demand / busy)
@@ -209,8 +235,14 @@ export class ShareConsumer {
   async #fetch(session: ShareSession, count: number, waitMs: number): Promise<void> {
     this.#demand -= count
     this.#fetching.add(session)
-    const deliveries = await session.fetch(count, waitMs)
+    const deliveries = await session.fetch(
+      count,
+      waitMs,
+      this.#sessions.size === 1 || session === this.#isolated,
+    )
     this.#fetching.delete(session)
+    // Another member was quicker to take the suspect.
+    if (session === this.#isolated && deliveries[0]?.deliveryCount === 1) this.#isolated = undefined
     this.request(count - deliveries.length)
     for (const delivery of deliveries) this.#options.deliver(delivery)
     this.#options.fetched?.()

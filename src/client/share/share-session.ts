@@ -71,6 +71,8 @@ interface Slot {
 export class ShareSession {
   /** Whether the last fetch has brought records, so that the leader probably has more. */
   hasBacklog = false
+  /** Whether the leader's next record must run alone. */
+  hasSuspect = false
   /** The time of the last fetch that asked for records. */
   fetchedMs = Number.NEGATIVE_INFINITY
   readonly #clock: Clock
@@ -116,6 +118,10 @@ export class ShareSession {
     return this.#epoch > 0 && !this.#some(({ isWanted, isListed }) => isWanted && !isListed)
   }
 
+  get holdsRecords(): boolean {
+    return this.#some(({ held }) => !held.isEmpty)
+  }
+
   /** With `decodedBytes`, no other reader remembers a batch. */
   get lastReader(): AcquiredReader | undefined {
     return this.#lastReader
@@ -144,12 +150,12 @@ export class ShareSession {
 
   /**
    * Sends the acknowledgements, and asks for records. Never rejects: after a failure there are no records.
-   * The session must be ready.
+   * The session must be ready. `isAlone` says that the member has no records or fetches at other leaders.
    */
-  async fetch(maxRecords: number, waitMs: number): Promise<Delivery[]> {
+  async fetch(maxRecords: number, waitMs: number, isAlone: boolean): Promise<Delivery[]> {
     const deliveries: Delivery[] = []
     this.fetchedMs = this.#clock.mono()
-    await this.#turn(() => this.#fetch(maxRecords, this.#shortened(waitMs), deliveries))
+    await this.#turn(() => this.#fetch(maxRecords, this.#shortened(waitMs), isAlone, deliveries))
     return this.isEnded ? [] : deliveries
   }
 
@@ -161,7 +167,7 @@ export class ShareSession {
     if (this.#some(({ held }) => held.hasUnsent)) void this.#turn(() => this.#acknowledge(this.#epoch))
     else if (!this.#some(({ held, isWanted }) => isWanted || !held.isEmpty))
       void this.#turn(() => this.#close())
-    else if (!this.isEstablished) void this.#turn(() => this.#fetch(0, 0, []))
+    else if (!this.isEstablished) void this.#turn(() => this.#fetch(0, 0, true, []))
   }
 
   /** Ends the session at once. All its records are lost. */
@@ -210,7 +216,12 @@ export class ShareSession {
     return Math.floor(Math.min(waitMs, limitMs, this.#lockMs / 4))
   }
 
-  async #fetch(maxRecords: number, maxWaitMs: number, deliveries: Delivery[]): Promise<void> {
+  async #fetch(
+    maxRecords: number,
+    maxWaitMs: number,
+    isAlone: boolean,
+    deliveries: Delivery[],
+  ): Promise<void> {
     const slots = [...this.#slots.values()]
     const named = slots.filter(({ held, isWanted, isListed }) => isWanted && (!isListed || held.hasUnsent))
     const forgotten = slots.filter(({ isWanted, isListed }) => isListed && !isWanted)
@@ -223,6 +234,7 @@ export class ShareSession {
       maxRecords,
       batchSize: maxRecords,
       shareAcquireMode: RECORD_LIMIT,
+      fetchesElsewhere: !isAlone,
       topics: byTopicId(named, acknowledgementsOf),
       forgottenTopicsData: byTopicId(forgotten, ({ source }) => source.partition),
     }
@@ -235,6 +247,7 @@ export class ShareSession {
     for (const slot of named) slot.isListed = true
     for (const slot of forgotten) slot.isListed = false
     this.hasBacklog = false
+    this.hasSuspect = answer.hasSuspect
     for (const { topicId, partitions } of answer.responses)
       for (const part of partitions)
         this.#receive(topicId, part, decoded.get(part) ?? [], sentMs + this.#lockMs, deliveries)
@@ -337,7 +350,7 @@ export class ShareSession {
 
   /** Renews each lock when half of its time is left. One timer serves all records of the session. */
   #watchLocks(): void {
-    if (this.#lockTimer || this.isEnded || !this.#some(({ held }) => !held.isEmpty)) return
+    if (this.#lockTimer || this.isEnded || !this.holdsRecords) return
     const stepMs = this.#lockMs / CHECKS_IN_LOCK
     const check = () => {
       this.#lockTimer = undefined

@@ -26,7 +26,10 @@ export interface Status {
   readonly state: OffsetState
   /** The number of deliveries so far. */
   readonly count: number
-  /** The member that has acquired the offsets. For offsets that need a dead letter, the reason. */
+  /**
+   * The member that has acquired the offsets. For offsets that need a dead letter, the reason. For those that
+   * will be delivered again, whether they are suspects.
+   */
   readonly label: string
   /** The end of the lock or of the back-off, on the monotonic clock. */
   readonly until: number

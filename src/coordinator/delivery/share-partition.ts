@@ -12,11 +12,16 @@
  *
  * Without a dead-letter topic, a rejected record is finished at once.
  *
+ * A record is a suspect if it has one delivery left, and the one before has ended without an acknowledgement.
+ * It may have crashed or frozen its member, or only have run beside a record that did. So it gets a member to
+ * itself (decision 0109).
+ *
  * Invariants:
  * 1. An offset has at most one owner.
  * 2. A finished offset is never delivered again. The caller confirms an acknowledgement when it is durable.
  * 3. Every other record from the start offset on is delivered, again and again.
  * 4. The start offset never passes an unfinished record that is still in the log.
+ * 5. Each record that is given up is counted, and reported by `takeGivenUp`.
  */
 import { KafkaError } from '../../protocol/errors.ts'
 import type { Acknowledgement, AcknowledgeType } from './acknowledgements.ts'
@@ -46,7 +51,17 @@ export interface DeliverySettings {
 }
 
 /** Numbers of offsets, for metrics. */
-export type DeliveryCounts = Record<AcknowledgeType | 'delivered' | 'expired' | 'exhausted', number>
+export type DeliveryCounts = Record<
+  AcknowledgeType | 'delivered' | 'expired' | 'exhausted' | 'deleted',
+  number
+>
+
+/** Offsets that will not be delivered again, although no member has accepted them. */
+export interface GivenUp {
+  readonly first: number
+  readonly last: number
+  readonly cause: 'reject' | 'exhausted' | 'deleted'
+}
 
 /** The common parts of all share partitions of one group. The settings may change at any time. */
 export interface DeliveryGroup {
@@ -76,6 +91,8 @@ export interface Demand {
   readonly isExact: boolean
   /** Whether the response has records of other partitions already. */
   readonly hasOthers: boolean
+  /** Whether the member holds no record, and will get no other while it holds a suspect. */
+  readonly takesSuspect: boolean
 }
 
 export interface AcquiredRecords {
@@ -95,6 +112,7 @@ export interface Selection<Batch> {
 /** The reasons for a dead letter, in Kafka's words. */
 const REJECTED = 'Offset rejected by client.'
 const EXHAUSTED = 'Offset delivery count exceeded the threshold.'
+const SUSPECT = 'suspect'
 /** A batch can have millions of offsets, and an acknowledgement can make a range of each. */
 const ROUNDING_MAX = 16_384
 const INT16_MAX = 0x7fff
@@ -108,6 +126,7 @@ export class SharePartition {
   wakeAt = Infinity
   readonly #group: DeliveryGroup
   #changes: StateBatch[] = []
+  readonly #givenUp: GivenUp[] = []
 
   /** Restores a stored state. Records that were released before wait for their whole back-off again. */
   constructor(stored: Deliveries, group: DeliveryGroup, now: number) {
@@ -132,9 +151,23 @@ export class SharePartition {
   /** The lowest offset that a member could get, if the log has it. Infinity if the window is full. */
   get nextOffset(): number {
     const { ranges } = this
-    if (ranges.sizes.available > 0)
-      return ranges.all.find(({ status }) => status.state === 'available')!.first
-    return ranges.unfinished < this.#group.settings.window ? ranges.end : Infinity
+    return (
+      this.#firstAvailable?.first ?? (ranges.unfinished < this.#group.settings.window ? ranges.end : Infinity)
+    )
+  }
+
+  /** Whether the record at `nextOffset` is a suspect. */
+  get isSuspectNext(): boolean {
+    return this.#firstAvailable?.status.label === SUSPECT
+  }
+
+  get #firstAvailable(): Range | undefined {
+    const { sizes, all } = this.ranges
+    return sizes.available > 0 ? all.find(({ status }) => status.state === 'available') : undefined
+  }
+
+  hasLocksOf(memberId: string): boolean {
+    return this.ranges.all.some(({ status }) => status.state === 'acquired' && status.label === memberId)
   }
 
   /**
@@ -145,11 +178,11 @@ export class SharePartition {
     const selection: Selection<Batch> = { acquired: [], batches: [], size: 0, isIsolated: false }
     let next = read.from
     for (const batch of read.batches) {
-      this.discard(next, batch.isVoid ? batch.last : batch.first - 1)
+      this.discard(next, batch.isVoid ? batch.last : batch.first - 1, wasDelivered)
       next = batch.last + 1
       if (!batch.isVoid && !this.#selectIn(batch, demand, selection)) return selection
     }
-    this.discard(next, read.to - 1)
+    this.discard(next, read.to - 1, wasDelivered)
     return selection
   }
 
@@ -160,13 +193,18 @@ export class SharePartition {
     this.#group.counts.delivered += size
   }
 
-  /** Finishes the available offsets from `first` to `last`, which have no records. `first` was in reach. */
-  discard(first: number, last: number): void {
+  /**
+   * Finishes the available offsets from `first` to `last`, which have no records. `first` was in reach. Those
+   * that had records before are given up.
+   */
+  discard(first: number, last: number, hadRecords: (range: Range) => boolean): void {
     if (last < first) return
     this.ranges.extend(last, NEW)
-    this.ranges.update(first, last, range =>
-      range.status.state === 'available' ? this.#finish(range, DeliveryState.ARCHIVED) : undefined,
-    )
+    this.ranges.update(first, last, range => {
+      if (range.status.state !== 'available') return undefined
+      if (hadRecords(range)) this.#giveUp(range, 'deleted')
+      return this.#finish(range, DeliveryState.ARCHIVED)
+    })
   }
 
   /** Finishes all offsets below `end`, whatever their state. Later acknowledgements for them are ignored. */
@@ -180,7 +218,8 @@ export class SharePartition {
     for (const one of acknowledgements) this.#requireOwner(memberId, one)
     for (const { first, last, type } of acknowledgements) {
       this.ranges.update(first, last, range => {
-        this.#group.counts[type] += sizeOf(range)
+        if (type === 'reject') this.#giveUp(range, type)
+        else this.#group.counts[type] += sizeOf(range)
         return this.#acknowledged(range, type, now)
       })
     }
@@ -191,7 +230,7 @@ export class SharePartition {
     if (this.ranges.sizes.acquired === 0) return
     this.ranges.update(0, Infinity, range => {
       const { state, label } = range.status
-      return state === 'acquired' && label === memberId ? this.#release(range, now) : undefined
+      return state === 'acquired' && label === memberId ? this.#abandon(range, now) : undefined
     })
   }
 
@@ -199,11 +238,11 @@ export class SharePartition {
   tick(now: number, locksDueAt = now): void {
     this.wakeAt = Infinity
     this.ranges.update(0, Infinity, range => {
-      const { state, count, until } = range.status
-      if (state === 'waiting' && until <= now) return statusOf('available', count)
+      const { state, count, label, until } = range.status
+      if (state === 'waiting' && until <= now) return statusOf('available', count, label)
       if (state === 'acquired' && until <= locksDueAt) {
         this.#group.counts.expired += sizeOf(range)
-        return this.#release(range, now)
+        return this.#abandon(range, now)
       }
       if (state !== 'released') this.#deadline(until)
       return undefined
@@ -225,11 +264,16 @@ export class SharePartition {
     return { startOffset, deliveryCompleteCount: Math.min(sizes.finished, INT32_MAX), stateBatches }
   }
 
+  /** Returns what was given up since the last call. */
+  takeGivenUp(): GivenUp[] {
+    return this.#givenUp.splice(0)
+  }
+
   onDurable({ stateBatches }: Deliveries, now: number): void {
     for (const batch of stateBatches) {
       if (isFinished(batch)) continue
       this.ranges.update(batch.firstOffset, batch.lastOffset, ({ status: { state, count, label, until } }) =>
-        state === 'rejected' ? statusOf('archiving', count, label) : this.#waiting(count, until, now),
+        state === 'rejected' ? statusOf('archiving', count, label) : this.#waiting(count, label, until, now),
       )
     }
   }
@@ -245,14 +289,14 @@ export class SharePartition {
     let left = isExact ? wanted : ROUNDING_MAX
     for (const range of ranges.between(batch.first, batch.last)) {
       if (range.status.state !== 'available') continue
-      const sizeMax = this.#sizeMaxOf(range.status.count, batch)
-      const isSuspect = sizeMax < Infinity
-      if (isSuspect && (selection.size > 0 || demand.hasOthers)) return false
+      const sizeMax = this.#sizeMaxOf(range.status, batch, demand)
+      const isIsolated = sizeMax < Infinity
+      if (sizeMax === 0 || (isIsolated && (selection.size > 0 || demand.hasOthers))) return false
       const size = Math.min(sizeOf(range), left, sizeMax)
       addTo(selection, batch, range, size)
-      selection.isIsolated = isSuspect
+      selection.isIsolated = isIsolated
       left -= size
-      if (isSuspect || left === 0) return false
+      if (isIsolated || left === 0) return false
     }
     return selection.size < demand.records && batch.last < ranges.end
   }
@@ -261,7 +305,8 @@ export class SharePartition {
    * A record that crashes its consumer must not use up the deliveries of its neighbours (KAFKA-17541). So
    * from half of the limit on, each delivery has half as many records, and the last one has a single record.
    */
-  #sizeMaxOf(count: number, batch: LogBatch): number {
+  #sizeMaxOf({ count, label }: Status, batch: LogBatch, { takesSuspect }: Demand): number {
+    if (label === SUSPECT) return takesSuspect ? 1 : 0
     const { deliveryLimit } = this.#group.settings
     const halvings = count - Math.max(2, Math.ceil(deliveryLimit / 2)) + 1
     if (halvings <= 0) return Infinity
@@ -297,14 +342,28 @@ export class SharePartition {
     }
   }
 
-  #release(range: Range, now: number): Status {
+  /** Releases records that their member has not acknowledged. */
+  #abandon(range: Range, now: number): Status {
+    return this.#release(range, now, this.#suspicionAfter(range.status.count))
+  }
+
+  #suspicionAfter(count: number): string {
+    return count > 0 && count + 1 >= this.#group.settings.deliveryLimit ? SUSPECT : ''
+  }
+
+  #giveUp(range: Range, cause: GivenUp['cause']): void {
+    this.#group.counts[cause] += sizeOf(range)
+    this.#givenUp.push({ first: range.first, last: range.last, cause })
+  }
+
+  #release(range: Range, now: number, label = ''): Status {
     const { count } = range.status
     if (count >= this.#group.settings.deliveryLimit && !this.#group.settings.retriesForever) {
-      this.#group.counts.exhausted += sizeOf(range)
+      this.#giveUp(range, 'exhausted')
       return this.#reject(range, EXHAUSTED)
     }
     this.#note(range, DeliveryState.AVAILABLE)
-    return statusOf('released', count, '', now + this.#backoffMsAfter(count))
+    return statusOf('released', count, label, now + this.#backoffMsAfter(count))
   }
 
   #reject(range: Range, reason: string): Status {
@@ -326,13 +385,16 @@ export class SharePartition {
   #restored(batch: StateBatch, now: number): Status {
     const count = Math.max(0, batch.deliveryCount)
     if (isFinished(batch)) return FINISHED
+    // The stored state does not say how a delivery has ended.
     if (batch.deliveryState !== DeliveryState.ARCHIVING)
-      return this.#waiting(count, now + this.#backoffMsAfter(count), now)
+      return this.#waiting(count, this.#suspicionAfter(count), now + this.#backoffMsAfter(count), now)
     return statusOf('archiving', count, count >= this.#group.settings.deliveryLimit ? EXHAUSTED : REJECTED)
   }
 
-  #waiting(count: number, until: number, now: number): Status {
-    return until <= now ? statusOf('available', count) : statusOf('waiting', count, '', this.#deadline(until))
+  #waiting(count: number, label: string, until: number, now: number): Status {
+    return until <= now
+      ? statusOf('available', count, label)
+      : statusOf('waiting', count, label, this.#deadline(until))
   }
 
   #backoffMsAfter(count: number): number {
@@ -346,6 +408,11 @@ export class SharePartition {
     if (at < this.wakeAt) this.wakeAt = at
     return at
   }
+}
+
+/** Such offsets had records, which compaction or a repair may have removed since. */
+function wasDelivered({ status }: Range): boolean {
+  return status.count > 0
 }
 
 /** Adds the first `size` offsets of a range to a selection. */

@@ -6,7 +6,20 @@
  * the acquire mode, which determines whether the response may exceed this limit to contain whole batches.
  * From v2 on, the member can also extend the time for which it has locked records.
  */
-import { api, arrayOf, bool, int8, int16, int32, int64, records, string, struct, uuid } from '../schema.ts'
+import {
+  api,
+  arrayOf,
+  bool,
+  int8,
+  int16,
+  int32,
+  int64,
+  OWN_TAGS,
+  records,
+  string,
+  struct,
+  uuid,
+} from '../schema.ts'
 
 export const ShareFetch = api(78, 'ShareFetch', {
   versions: [1, 2],
@@ -34,6 +47,8 @@ export const ShareFetch = api(78, 'ShareFetch', {
       }),
     }),
     forgottenTopicsData: arrayOf({ topicId: uuid, partitions: arrayOf(int32) }),
+    /** Ours: the member may hold records of other brokers, so it must get none that has to run alone. */
+    fetchesElsewhere: bool.since(2).tagged(OWN_TAGS),
   },
   response: {
     throttleTimeMs: int32.default(0),
@@ -59,5 +74,7 @@ export const ShareFetch = api(78, 'ShareFetch', {
       port: int32,
       rack: string.nullable().default(null),
     }),
+    /** Ours: such a record is next, and waits for a request without `fetchesElsewhere`. */
+    hasSuspect: bool.since(2).tagged(OWN_TAGS),
   },
 })
