@@ -20,11 +20,12 @@ const imports = (name: string) => (suite: string) =>
   sourcesOf(suite).some(({ path }) => path === `compat-tests/support/${name}`)
 
 /**
- * Suites that every run of `.ci/run` has: kafkajs, raw frames, and a smoke test of each service and the
- * image.
+ * Suites that every run of `.ci/run` has: kafkajs, raw frames, gaps, and a smoke test of each service and
+ * the image.
  */
 export const isAlwaysRun = oneOf(
   'kafkajs/**',
+  'gaps/**',
   'raw-frames/**',
   'etcd/etcd3.test.ts',
   'registry/rest.test.ts',
@@ -58,6 +59,7 @@ export const needsOneBroker = oneOf(
   'cli/**',
   'exchange/**',
   'exports/**',
+  'gaps/**',
   'group-protocols/**',
   'kafka-tools/admin.test.ts',
   'queue/**',
