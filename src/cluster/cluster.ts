@@ -40,6 +40,7 @@ import { ProducerIds } from './partitions/producer-ids.ts'
 import { ReplicaMoves } from './partitions/replica-moves.ts'
 import { TierRecords } from './partitions/tier-records.ts'
 import { describeOwnCopy } from './repair/best-copy.ts'
+import { doubtAbout } from './repair/copied-cluster.ts'
 import { isLostIn, LostReplicas } from './repair/lost-replicas.ts'
 import type { MetadataRepair } from './repair/metadata-repair.ts'
 import type { OpenMetadata } from './repair/metadata-start.ts'
@@ -58,6 +59,8 @@ export class Cluster {
   readonly admin: ClusterAdmin
   readonly tierRecords: TierRecords
   readonly gapRecorder: GapRecorder
+  /** A warning for the health checks, if the data folder may have gone back in time. */
+  folderDoubt: string | undefined
   readonly moves: ReplicaMoves
   readonly assignments: Assignments
   /** Undefined if this node is alone. */
@@ -165,6 +168,7 @@ export class Cluster {
       replay: (changes, place) => cluster.#replay(changes, place),
       onMetadataOpen: ({ log, holder, repair }) => {
         cluster.#opened = { log, holder, repair }
+        cluster.folderDoubt = doubtAbout({ log, holder })
         const events = cluster.#quorum?.events
         if (events) options.onJoining?.(() => events.obstacle)
       },

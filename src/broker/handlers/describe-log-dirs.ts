@@ -33,9 +33,13 @@ export const describeLogDirs = handler(DescribeLogDirs, {
     const journals = broker.directories.map(
       ({ problem }) => problem && `broker ${broker.cluster.nodeId}: ${problem}`,
     )
-    const warnings = [broker.agreement.problem, broker.time.problem, losses, ...journals].flatMap(
-      text => text?.slice(0, PROBLEM_LENGTH_MAX) ?? [],
-    )
+    const warnings = [
+      broker.agreement.problem,
+      broker.time.problem,
+      broker.cluster.folderDoubt,
+      losses,
+      ...journals,
+    ].flatMap(text => text?.slice(0, PROBLEM_LENGTH_MAX) ?? [])
     return { results, warnings, remoteProblem: broker.remote?.problem?.slice(0, PROBLEM_LENGTH_MAX) ?? '' }
   },
 })

@@ -65,6 +65,7 @@ export function healthOf(
     ...warning('records', findLosses(parts.cluster.partitions)),
     ...warning('cluster id', parts.cluster.quorum?.twins.problem),
     ...warning('settings', parts.agreement.problem),
+    ...warning('data folder', parts.cluster.folderDoubt),
     ...warning('clock', parts.time.problem),
     ...warning('queues', parts.sharing.queues.recentLoss),
   ]

@@ -6,7 +6,12 @@
 import { expect, test } from 'vitest'
 import { QueueMember } from '../../../test/support/heartbeat-member.ts'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
-import { backUpHost, recoverPartitions, restoreHost } from '../../../test/support/simulated-restore.ts'
+import {
+  backUpHost,
+  recoverPartitions,
+  restoreHost,
+  snapshotOf,
+} from '../../../test/support/simulated-restore.ts'
 import { commitOffsets, fetchCommitted } from '../../client/group-offsets.ts'
 import { offsetsAt, readBounds } from '../../client/offsets.ts'
 import { TransactionalProducer } from '../../client/records/transactional-producer.ts'
@@ -92,4 +97,20 @@ test('a log that has gone back before a recorded gap gets no record inside it', 
     await backUpAndRestore(cluster)
     await cluster.produce('orders', ['c'])
     expect(await readBounds(cluster.client, [ORDERS])).toMatchObject([{ end: 5e9 + 1 }])
+  }))
+
+test('health warns about a copied folder only if its offsets have not jumped', () =>
+  play(1, async cluster => {
+    const host = cluster.hosts.get(1)!
+    const warning = () =>
+      cluster.brokers
+        .get(1)!
+        .health()
+        .find(({ name }) => name === 'data folder')
+    await cluster.brokers.get(1)!.close()
+    await restoreHost(host, await snapshotOf(host.disk, ['/data']))
+    await cluster.start(1)
+    expect(warning()).toMatchObject({ ok: true, reason: expect.stringContaining('repair DIR --copy') })
+    await backUpAndRestore(cluster)
+    expect(warning()).toBeUndefined()
   }))

@@ -34,6 +34,15 @@ export async function protectOriginal(
   })
 }
 
+/**
+ * Returns a warning if a broker without others starts on the copy of a stopped one. Only its operator knows
+ * whether the original has gone on since, and a jump at each move would fence all transactional producers.
+ */
+export function doubtAbout({ log, holder }: Pick<OpenMetadata, 'log' | 'holder'>): string | undefined {
+  if (!holder.rollback.isCopy || log.replica.jump || log.replica.isReplicated) return undefined
+  return 'the data folder was copied or moved, and its offsets have not jumped. If the original has run since, consumers may skip new records: stop this broker, and run loggerhead repair DIR --copy. After a move, this warning ends with the next start'
+}
+
 /** Ends the note. If a checkpoint fails, the next start takes the folder for a copy again. */
 export async function forgetCopy(directories: readonly LogDirectory[]): Promise<void> {
   const copies = directories.filter(({ rollback }) => rollback.isCopy)

@@ -30,7 +30,7 @@ export const tierSettings = {
   }),
   'loggerhead.remote.copy.secrets': boolean(false, {
     mustAgree: true,
-    doc: 'Whether the snapshots in the store also have the users with their hashed passwords, the access rules and the key-value store.',
+    doc: 'Whether the snapshots in the store also have the users with their hashed passwords, the access rules, the secrets of subscriptions and the key-value store.',
   }),
   'loggerhead.remote.delete.delay.ms': long(3_600_000, {
     min: 1,
