@@ -70,7 +70,7 @@ class World {
       settings: () => ({ ...SETTINGS, ...settings }),
       isController: () => this.isController,
       isEverywhere: topic => topic === 'everywhere',
-      leastFactors: () => new Map(),
+      leastFactors: () => new Map([['growing', 5]]),
       placement: () => ({ brokers: [...metadata.brokers.keys()].map(seen), directoryOn }),
       isUp: nodeId => this.reachedByOthers.has(nodeId),
       diskShareOf: nodeId => this.disks.get(nodeId),
@@ -344,4 +344,12 @@ test('a broker loses replicas while its disk is full', async () => {
   world.disks.set(1, 0.75)
   await world.run(20_000)
   expect(world.countsOf('t')[0]).toBe(8)
+})
+
+test('a topic grows to its least factor without the delay, even if the first plan is dropped', async () => {
+  const world = new World(5, { delayMs: 60_000 }).create('growing', around(3, 12))
+  await world.run(3_000)
+  world.disks.set(1, 0.75)
+  await world.run(10_000)
+  expect(world.countsOf('growing')).toEqual([12, 12, 12, 12, 12])
 })

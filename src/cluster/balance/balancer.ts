@@ -289,7 +289,9 @@ export class Balancer {
     this.#plannedAt = now
     this.#waiting = new Set(step.value)
     if (step.value.length > 0) this.#settled = undefined
-    const restMs = drainedOf(metadata).length > 0 ? IDLE_MS : settings().delayMs
+    // A plan may be dropped before its moves have begun.
+    const isGrowing = step.value.length > 0 && this.#findShortTopics().length > 0
+    const restMs = drainedOf(metadata).length > 0 || isGrowing ? IDLE_MS : settings().delayMs
     this.#restsUntil = now + Math.max(restMs, REST_FACTOR * (now - begunAt))
     return PLANNING_MS
   }
