@@ -9,6 +9,7 @@
 import { pause } from '../base/clock.ts'
 import { readTopicSetting } from '../client/admin/configs.ts'
 import { sizesOn, storageProblemsOn } from '../client/admin/log-dirs.ts'
+import { findMoving } from '../client/admin/reassignments.ts'
 import { type Member, readMembers, readTwins } from '../client/cluster-members.ts'
 import {
   type ClusterNode,
@@ -116,7 +117,8 @@ export async function readHealth(client: KafkaClient): Promise<ClusterHealth> {
   const voters = quorum?.nodes.flatMap(({ id, role }) => (role === 'observer' ? [] : id)) ?? []
   const isWorking = (id: number) => isReached(id) && !fullDisks.some(({ broker }) => broker === id)
   const needsMajority = (await readMembers(await client.toAny())).length > 0
-  const survives = survivalOf({ voters, topics, isWorking, minInSyncOf, needsMajority })
+  const moving = quorum && short.length > 0 ? await findMoving(client).catch(orElse([])) : []
+  const survives = survivalOf({ voters, topics, moving, isWorking, minInSyncOf, needsMajority })
   return {
     healthy: controller >= 0 && problems.length === 0,
     controller,
@@ -183,10 +185,7 @@ async function findTwins(client: KafkaClient, nodes: readonly SeenNode[]): Promi
 /** Returns the host of each node, or an empty text if it does not tell. */
 async function readHosts(client: KafkaClient, nodes: readonly SeenNode[]): Promise<Map<number, string>> {
   const reached = nodes.filter(({ isReached }) => isReached)
-  const located = await locate(client, reached).catch(error => {
-    if (error instanceof KafkaError || error instanceof ConnectionError) return []
-    throw error
-  })
+  const located = await locate(client, reached).catch(orElse([]))
   const hosts = new Map(located.map(({ id, host }) => [id, host]))
   return new Map(nodes.map(({ nodeId }) => [nodeId, hosts.get(nodeId) ?? '']))
 }
@@ -284,9 +283,14 @@ export function isUnderReplicated({ replicas, inSync }: PartitionView): boolean 
 async function readMinInSync(client: KafkaClient, topics: readonly TopicView[]) {
   const replicated = topics.filter(({ partitions }) => partitions.some(({ replicas }) => replicas.length > 1))
   const names = replicated.map(({ name }) => name)
-  const values = await readTopicSetting(client, names, 'min.insync.replicas').catch(error => {
-    if (error instanceof KafkaError || error instanceof ConnectionError) return undefined
-    throw error
-  })
+  const values = await readTopicSetting(client, names, 'min.insync.replicas').catch(orElse(undefined))
   return (topic: string) => Number(values?.get(topic) ?? 1)
+}
+
+/** Returns an error handler for details without which the check can go on. */
+function orElse<T>(fallback: T): (error: unknown) => T {
+  return error => {
+    if (error instanceof KafkaError || error instanceof ConnectionError) return fallback
+    throw error
+  }
 }

@@ -3,7 +3,9 @@
  *
  * The count holds whichever nodes fail. So the weakest log decides, even if it is a single partition.
  */
+import type { MovingPartition } from '../client/admin/reassignments.ts'
 import type { TopicView } from '../client/cluster-view.ts'
+import { keyOf } from '../client/topic-partition.ts'
 
 export interface Survival {
   /** The failures that the metadata and all partitions survive. */
@@ -18,6 +20,7 @@ export interface Replication {
   /** The nodes that vote on the metadata. */
   readonly voters: readonly number[]
   readonly topics: readonly TopicView[]
+  readonly moving: readonly MovingPartition[]
   /** Returns whether a node can confirm writes now. */
   readonly isWorking: (nodeId: number) => boolean
   readonly minInSyncOf: (topic: string) => number
@@ -25,13 +28,18 @@ export interface Replication {
   readonly needsMajority: boolean
 }
 
-export function survivalOf({ voters, topics, isWorking, minInSyncOf, needsMajority }: Replication): Survival {
+export function survivalOf(replication: Replication): Survival {
+  const { voters, topics, moving, isWorking, minInSyncOf, needsMajority } = replication
+  const added = new Map(moving.map(one => [keyOf(one), one.adding.filter(isWorking)]))
   const spare = (nodes: readonly number[], needed: number) =>
     Math.max(0, nodes.filter(isWorking).length - needed)
   const ofMetadata = spare(voters, majorityOf(voters))
   const ofTopic = ({ name, partitions }: TopicView) =>
-    partitions.reduce((least, { replicas, inSync }) => {
-      const needed = Math.max(minInSyncOf(name), needsMajority ? majorityOf(replicas) : 1)
+    partitions.reduce((least, { partition, replicas, inSync }) => {
+      // A new replica votes only when it has caught up.
+      const adding = added.get(keyOf({ topic: name, partition })) ?? []
+      const voting = replicas.filter(id => inSync.includes(id) || !adding.includes(id))
+      const needed = Math.max(minInSyncOf(name), needsMajority ? majorityOf(voting) : 1)
       return Math.min(least, spare(inSync, needed))
     }, ofMetadata)
   const byFailures = Map.groupBy(topics, ofTopic)
