@@ -1,3 +1,4 @@
+/** @module-tag system */
 import { expect, test } from 'vitest'
 import { readHealth } from '../../src/cli/cluster-health.ts'
 import { removeBrokers } from '../../src/cli/commands/cluster/remove.ts'

@@ -1,3 +1,4 @@
+/** @module-tag system */
 import { expect, test } from 'vitest'
 import { removeBrokers } from '../../src/cli/commands/cluster/remove.ts'
 import { ConfigResource } from '../../src/cluster/metadata/metadata.ts'

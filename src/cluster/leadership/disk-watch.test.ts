@@ -1,3 +1,4 @@
+/** @module-tag system */
 import { describe, expect, test } from 'vitest'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
 import { StoreBroker } from '../../../test/support/store-broker.ts'

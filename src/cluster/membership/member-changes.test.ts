@@ -30,3 +30,14 @@ test('a change that cannot be made says why', () =>
     ]
     for (const [change, outcome] of refused) expect(await changeIn(cluster, change)).toBe(outcome)
   }))
+
+test('a removed member that starts again stays out until it is added again', () =>
+  SimulatedCluster.play(async cluster => {
+    expect(await changeIn(cluster, { type: 'remove', nodeId: 1 })).toBe('done')
+    cluster.hosts.get(1)!.loseDisk()
+    const started = cluster.start(1).then(() => 'started')
+    const outcome = () => Promise.race([started, cluster.pause(3_000).then(() => 'waits')])
+    expect(await outcome()).toBe('waits')
+    await changeIn(cluster, { type: 'add', nodeId: 1, address: { host: 'broker-1', port: 9093 } })
+    expect(await outcome()).toBe('started')
+  }))
