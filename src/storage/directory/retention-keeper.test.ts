@@ -56,6 +56,20 @@ test('a segment without timestamps is as old as the time since it was first seen
   expect(one.log.startOffset).toBe(2)
 })
 
+test('a segment without timestamps expires although the clock was ahead when it was first seen', async () => {
+  const one = await openOneLog({ retentionMs: HOUR, fileDeleteDelayMs: 0 })
+  await append(one, [{ key: 'k', value: 'v', timestamp: -1 }])
+  await rollWith(one)
+  const keeper = keeperOf(one)
+  for (const ms of [1_000 * HOUR, -1_000 * HOUR]) {
+    one.clock.leap(ms)
+    await keeper.run()
+  }
+  one.clock.freeze(HOUR + 1)
+  await keeper.run()
+  expect(one.log.startOffset).toBe(2)
+})
+
 test('removes files after file.delete.delay.ms, or at once when the disk is nearly full', async () => {
   const one = await openHourly({ retentionMs: HOUR, fileDeleteDelayMs: 60_000 })
   const keeper = keeperOf(one)

@@ -234,11 +234,10 @@ export class RetentionKeeper {
   }
 
   #firstSeenOf(segment: Segment): number {
-    const since = this.#firstSeen.get(segment)
-    if (since !== undefined) return since
-    const now = this.#options.clock.wall()
-    this.#firstSeen.set(segment, now)
-    return now
+    // A time from a clock that was ahead would keep the segment, and all after it, until that time has come.
+    const since = Math.min(this.#firstSeen.get(segment) ?? Infinity, this.#options.clock.wall())
+    this.#firstSeen.set(segment, since)
+    return since
   }
 
   #report(directory: LogDirectory, error: unknown, log?: PartitionLog): void {
