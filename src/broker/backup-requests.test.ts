@@ -140,6 +140,19 @@ describe('a broker alone', () => {
       }
     }))
 
+  test('a restored folder survives a power cut, although cp has synced none of its files', () =>
+    playAlone(async cluster => {
+      const host = cluster.hosts.get(1)!
+      await createTopic(cluster, 'events')
+      await write(cluster, 'events', 'key', 'before')
+      await restoreHost(host, await backUpHost(host, ROOTS))
+      await startAlone(cluster)
+      await write(cluster, 'events', 'key', 'after')
+      host.cutPower({ keep: 'none' })
+      await startAlone(cluster)
+      expect((await read(cluster, 'events')).map(({ value }) => String(value))).toEqual(['before', 'after'])
+    }))
+
   test('revisions and epochs jump in logs that were created only after the backup', () =>
     playAlone(async cluster => {
       const host = cluster.hosts.get(1)!

@@ -9,6 +9,7 @@ import type { LevelRange } from '../cluster/metadata/feature-level.ts'
 import { type DataFolder, openDataFolders, storeCluster } from '../storage/directory/data-folder.ts'
 import { LogDirectory, type LogDirectoryOptions } from '../storage/directory/log-directory.ts'
 import { restoreIfCopied } from '../storage/directory/restore-copy.ts'
+import { syncCopy } from '../storage/directory/sync-copy.ts'
 import { rolesOf } from './cluster-options.ts'
 import { openFilesMaxOf } from './connections/descriptors.ts'
 import { inflateLimitsOf } from './settings/inflate-limits.ts'
@@ -126,6 +127,7 @@ export async function openDirectories(
         onOffline,
       }),
     )
+    if (directories.at(-1)!.rollback.isCopy) await syncCopy(disk, root)
   }
   return directories
 }

@@ -22,6 +22,7 @@ import {
   parseMetaProperties,
 } from '../../storage/directory/folder-identity.ts'
 import { withDirectory } from '../../storage/directory/offline-directory.ts'
+import { syncCopy } from '../../storage/directory/sync-copy.ts'
 import { DEFAULT_LOG_SETTINGS } from '../../storage/log/log-settings.ts'
 import { readPartitionMetadata, writePartitionMetadata } from '../../storage/log/partition-metadata.ts'
 import { parseFolderName } from '../../storage/log/segment-names.ts'
@@ -103,6 +104,7 @@ export async function importKafka(options: ImportOptions): Promise<Imported> {
     const secrets = users > 0 ? [newDecoySecret(options.random)] : []
     await writeMetadata(options, folders[0]!, [...secrets, ...plan.changes])
     for (const root of roots) await forgetShareEpochs(disk, root)
+    for (const root of roots) await syncCopy(disk, root)
     await takeOver(disk, folders)
     return {
       ...plan,

@@ -1,0 +1,33 @@
+/**
+ * Makes a folder durable that another program has written. `cp`, `rsync` and `tar` sync nothing, and a record
+ * that is appended to such a folder is only as safe as the files and names that lead to it.
+ */
+import { type Disk, hasCode, isClutter, parentOf } from '../../base/disk.ts'
+
+/** An entry with one of these errors has gone meanwhile, or is none that a broker could write. */
+const FOREIGN_CODES = ['ENOENT', 'EACCES', 'EPERM', 'EROFS', 'ENXIO', 'EINVAL', 'ELOOP']
+
+/** Takes one sync for each file and folder. */
+export async function syncCopy(disk: Disk, root: string): Promise<void> {
+  await syncEntry(disk, root)
+  for (let path = root; /\/./.test(path); path = parentOf(path))
+    await disk.syncDirectory(parentOf(path)).catch(ignoreForeign)
+}
+
+async function syncEntry(disk: Disk, path: string): Promise<void> {
+  const names = await disk
+    .list(path)
+    .catch(error => (hasCode(error, 'ENOTDIR') ? undefined : Promise.reject(error)))
+  if (!names) {
+    const file = await disk.open(path, { mode: 'write' })
+    return file.sync().finally(() => file.close())
+  }
+  // Closing the lock file could release the lock.
+  for (const name of names.filter(one => one !== '.lock' && !isClutter(one)))
+    await syncEntry(disk, `${path}/${name}`).catch(ignoreForeign)
+  await disk.syncDirectory(path)
+}
+
+function ignoreForeign(error: unknown): void {
+  if (!FOREIGN_CODES.some(code => hasCode(error, code))) throw error
+}
