@@ -359,7 +359,6 @@ async function openCluster(start: Start, { folders, directories, producers, time
     balance: () => balanceOf(settings, metadata),
     registration: registrationOf(start),
     metadataLog: { ...DEFAULT_LOG_SETTINGS, isCompacted: true, isDeleted: false, segmentBytes: 16 << 20 },
-    hasStore: config.value('remote.log.storage.system.enable'),
     ...clusterTopicsOf(topicTable, config),
     chosenVoters: () => settings.value('loggerhead.metadata.voters'),
     isCordoned: ({ root }) => isCordoned(settings.value('cordoned.log.dirs'), root, disk),

@@ -20,6 +20,7 @@ import { registeredSettingsOf } from './settings/agreement.ts'
 import type { SettingsInForce } from './settings/in-force.ts'
 import type { Config } from './settings/load.ts'
 import { announcedAddress } from './settings/quorum.ts'
+import { storeLocationOf } from './settings/tiering/store-checks.ts'
 
 /**
  * The addresses of services that a broker registers. Their names are in lower case, unlike those for Kafka.
@@ -117,6 +118,7 @@ export function registrationOf(
     roles: rolesOf(config),
     name: config.value('loggerhead.node.name') ?? '',
     settings: registeredSettingsOf(config),
+    store: storeLocationOf(config),
   }
 }
 

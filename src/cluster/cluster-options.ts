@@ -48,6 +48,7 @@ export interface ClusterOptions {
         | 'peerMetadata'
         | 'isLost'
         | 'isRemoved'
+        | 'canServe'
         | 'registrations'
         | 'directories'
       >
@@ -63,8 +64,6 @@ export interface ClusterOptions {
   onJoining?: (reason: () => string) => void
   /** Returns whether a log directory accepts no new replicas (`cordoned.log.dirs`). */
   isCordoned?: (directory: LogDirectory) => boolean
-  /** Whether the broker has an object store for tiered topics. */
-  hasStore?: boolean
   /** The names of the topics whose partitions all brokers need. */
   everywhereTopics?: readonly string[]
   /** The names of the topics that get five replicas when five nodes vote. */

@@ -7,6 +7,7 @@
  *
  * A node with others has a `Quorum`, which connects them. A node alone has none, and needs no messages.
  */
+
 import { Subscribers } from '../base/subscribers.ts'
 import { DataFolderError } from '../storage/directory/data-folder.ts'
 import type { LogDirectory } from '../storage/directory/log-directory.ts'
@@ -26,6 +27,7 @@ import { LeaderCounts } from './leadership/leader-counts.ts'
 import { PreferredLeaders } from './leadership/preferred-leaders.ts'
 import { PeerMethod } from './links/peer-methods.ts'
 import { type PeerMetadata, Peers } from './links/peers.ts'
+import { canServe } from './membership/cluster-store.ts'
 import { followUuid, uuidChanges } from './membership/cluster-uuid.ts'
 import { type MetadataReplica, Quorum } from './membership/quorum.ts'
 import { type OwnRegistration, Registration } from './membership/registration.ts'
@@ -460,6 +462,7 @@ export class Cluster {
       peerMetadata,
       isLost: isLostIn(metadata),
       isRemoved: id => isRemoved(metadata, id),
+      canServe: (group, id) => canServe(metadata, group, id),
       registrations: () => metadata.registrations,
       levels: () => peerLevelsOf(this.levels, metadata),
       throttle: new CopyThrottle({ nodeId, metadata, clock, balancerRate: () => balance().bytesPerSecond }),

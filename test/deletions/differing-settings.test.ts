@@ -13,7 +13,7 @@ import type { BrokerSettings } from '../../src/embedded/settings.ts'
 import { ListTransactions } from '../../src/protocol/messages/list-transactions.ts'
 import { QueueScene } from '../support/queue-scene.ts'
 import { SimulatedCluster } from '../support/simulated-cluster.ts'
-import { TIERING, TierScene } from '../support/tier-scene.ts'
+import { TIERED, TIERING, TierScene } from '../support/tier-scene.ts'
 import { TransactionalClient } from '../support/transactional-client.ts'
 
 const MONTH_MS = 30 * 86_400_000
@@ -229,3 +229,44 @@ test('a job is given up only after the deliveries that every broker allows', () 
     }
     expect(deliveries).toEqual(['0', '0#2', '0#3', ''])
   }))
+
+describe('a broker without the store of the cluster', () => {
+  const OTHER = { 'loggerhead.remote.url': 's3://bucket/other' }
+  const NONE = { 'remote.log.storage.system.enable': false, 'loggerhead.remote.url': '' }
+  const leaderOf = ({ cluster }: TierScene) => cluster.leadersOf('t', 1)[0]
+  const playTiered = (story: (scene: TierScene) => Promise<void>) =>
+    play({ ...TIERING, 'loggerhead.balance.delay.ms': 500 }, async scene => {
+      await scene.alter('t', TIERED)
+      await scene.produce('t', ['old'])
+      await scene.untilRemote('t')
+      await story(scene)
+    })
+
+  test.for([OTHER, NONE])('leads no tiered partition, even as one of a majority: %j', settings =>
+    playTiered(async scene => {
+      for (const nodeId of [3, 1]) await restart(scene.cluster, nodeId, settings)
+      await scene.cluster.pause(3_000)
+      const { leaderEpoch } = scene.leader('t')
+      await scene.cluster.pause(3_000)
+      expect([leaderOf(scene), scene.leader('t').leaderEpoch]).toEqual([2, leaderEpoch])
+      await scene.moveLeader('t', 1)
+      await scene.cluster.until(() => leaderOf(scene) === 2, 1_000)
+      expect(await scene.consume('t')).toEqual(['old'])
+      expect(scene.problemOf(1)).toContain('lacks the store')
+    }),
+  )
+
+  test('keeps the records that only it has on its disk, until the last broker has moved to its store', () =>
+    playTiered(async scene => {
+      const { cluster, bucket } = scene
+      await cluster.createTopic('lone', [[1]])
+      await scene.alter('lone', TIERED)
+      await restart(cluster, 1, OTHER)
+      await scene.produce('lone', ['new'])
+      await cluster.pause(3_000)
+      expect([...bucket.objects.keys()].filter(name => name.startsWith('other/'))).toEqual([])
+      expect(await scene.consume('lone')).toEqual(['new'])
+      for (const nodeId of [2, 3]) await restart(cluster, nodeId, OTHER)
+      await scene.untilRemote('lone')
+    }))
+})

@@ -39,7 +39,7 @@ export async function openOneNode(
   disk: MemoryDisk,
   {
     settingsOf = () => ({ log: DEFAULT_LOG_SETTINGS, rules: PLAIN_RULES }),
-    registration = { listeners: [], rack: null, host: '', roles: 3, name: '', settings: [] },
+    registration = { listeners: [], rack: null, host: '', roles: 3, name: '', settings: [], store: '' },
     levels = OWN_LEVELS,
     nodeId = 1,
     roots = ['/a', '/b'],

@@ -27,6 +27,8 @@ export interface TieringOptions {
 }
 
 const READ_ONLY = `nothing is uploaded, because ${REMOTE_READ_ONLY} is set, as on every copy of a cluster. Where the original has uploaded newer records, consumers wait for them. If the original is gone for good, run: loggerhead remote adopt`
+const LACKS_STORE =
+  'this node lacks the store of the cluster, so it writes nothing there, and leaves tiered partitions to other replicas. Give it the remote.log.storage.system.enable, loggerhead.remote.url and loggerhead.remote.endpoint of the others'
 
 export class RunningTiering {
   readonly store: MeteredStore
@@ -65,7 +67,10 @@ export class RunningTiering {
     this.traffic = store.traffic
     const parts = { cluster, store, openSource, quota }
     this.tiers = new Tiers({ ...parts, settings, clock, time, turns, random, logger })
-    this.tiers.whyReadOnly = () => (context.settings.value(REMOTE_READ_ONLY) ? READ_ONLY : undefined)
+    this.tiers.whyReadOnly = () => {
+      if (cluster.hasOthers && metadata.findBroker(cluster.nodeId)?.lacksStore) return LACKS_STORE
+      return context.settings.value(REMOTE_READ_ONLY) ? READ_ONLY : undefined
+    }
     context.remote = this
     const name = `probes/${cluster.clusterId}-${cluster.nodeId}`
     const isReadOnly = () => this.tiers.whyReadOnly() !== undefined

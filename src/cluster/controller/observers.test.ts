@@ -18,6 +18,8 @@ function nodes(count: number, others: Record<number, Partial<Candidate>> = {}): 
     state: 'alive',
     isDedicated: false,
     settings: [],
+    store: '',
+    lacksStore: false,
     isDrained: false,
     ...others[nodeId],
   }))

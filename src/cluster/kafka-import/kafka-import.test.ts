@@ -119,7 +119,7 @@ async function serve<Result>(disk: MemoryDisk, use: (cluster: Cluster) => Promis
         partitionsMax: 100,
       },
       balance: () => ({ mode: 'off', delayMs: 1, rebuildMs: 1, bytesPerSecond: 1, returnMs: null }),
-      registration: { listeners: [], rack: null, host: '', roles: 3, name: '', settings: [] },
+      registration: { listeners: [], rack: null, host: '', roles: 3, name: '', settings: [], store: '' },
       metadataLog: DEFAULT_LOG_SETTINGS,
       settingsOf: () => ({ log: DEFAULT_LOG_SETTINGS, rules: PLAIN_RULES }),
     })

@@ -135,8 +135,8 @@ export class DiskWatch {
     if (!replica?.isServing) return []
     const followers = new Map(inSync.flatMap(id => (id === own ? [] : [[id, this.#diskOf(group, id)]])))
     const successors = findSuccessors(this.#diskOf(group, own), followers, replica.voters.members.length)
-    // A replica with damaged segments would hand the group back.
-    return successors.filter(id => !patchPeers.damagedIn(group).includes(id))
+    // A replica with damaged segments, or without the remote store, would hand the group back.
+    return successors.filter(id => !patchPeers.damagedIn(group).includes(id) && replicas.canServe(group, id))
   }
 
   /** Returns the state of the disk on which a broker has its replica of a group. */

@@ -95,6 +95,7 @@ export class PreferredLeaders {
       .map(claim => ({ claim, preferred: this.#preferredOf(claim) }))
       .filter(({ claim, preferred }) => preferred !== claim.nodeId && claim.inSync.includes(preferred))
       .filter(({ claim, preferred }) => this.#options.disks.mayTakeOver(claim, preferred))
+      .filter(({ claim, preferred }) => this.#options.replicas.canServe(claim.group, preferred))
   }
 
   async #whenLed(batch: readonly { claim: Claim; preferred: number }[]): Promise<void> {

@@ -91,7 +91,9 @@ export class Reassignments {
     const replica = partitions.findById(topic.topicId, index)?.replica
     if (!replica?.isServing || replica.voters.version !== image.votersVersion) return undefined
     if (mustTransferLeadership(image, nodeId)) {
-      const successor = image.wanted.find(id => replica.inSync.includes(id))
+      const successor = image.wanted.find(
+        id => replica.inSync.includes(id) && quorum.replicas.canServe(replica.identity, id),
+      )
       const claim = quorum.replicas.leaders.find(identityOf(topic, index))
       if (successor !== undefined && claim) quorum.replicas.transfers.ask([claim], successor)
       return undefined

@@ -57,6 +57,8 @@ export interface QuorumOptions
   peerMetadata: PeerMetadata
   /** Returns whether the metadata says that a voter of a partition no longer votes. */
   isLost: (group: LogIdentity, voter: ReplicaId) => boolean
+  /** Returns false if the settings of a broker keep it from serving all of a partition. */
+  canServe: (group: LogIdentity, nodeId: number) => boolean
   directories: readonly LogDirectory[]
   nodeId: number
   clusterId: ClusterId

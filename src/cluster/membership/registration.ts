@@ -4,6 +4,7 @@
  *
  * Invariant: a removed node is not registered again, so it gets neither replicas nor a vote.
  */
+
 import type { Logger } from '../../base/logger.ts'
 import type { Random } from '../../base/random.ts'
 import { encode } from '../../protocol/codec.ts'
@@ -15,6 +16,7 @@ import type { Location } from '../controller/placement.ts'
 import { LEVEL_FEATURE, type LevelRange, levelsOf, registeredLevels } from '../metadata/feature-level.ts'
 import { isRemoved, type Metadata } from '../metadata/metadata.ts'
 import type { BrokerImage, MetadataChange } from '../metadata/metadata-records.ts'
+import { withStoreMarks } from './cluster-store.ts'
 import type { Quorum } from './quorum.ts'
 
 /** The part of a registration that follows from the settings and the listeners. */
@@ -27,6 +29,7 @@ export type OwnRegistration = Omit<
   | 'lostReplicas'
   | 'peerAddress'
   | 'listedVoters'
+  | 'lacksStore'
 >
 
 export interface RegistrationOptions {
@@ -96,12 +99,16 @@ export class Registration {
       lostReplicas: this.#options.lostReplicas(),
       peerAddress: quorum?.ownAddress ?? null,
       listedVoters: quorum?.listedVoters ?? 0,
+      lacksStore: false,
     }
   }
 
   /** Called when the metadata has a new registration of some broker. */
   replayed(nodeId: number, value: BrokerImage | null): void {
     if (value) this.#options.quorum?.follow(nodeId, value)
+    // The removed broker may have been the last one with the former store.
+    else if (this.isDone && this.#options.metadata.findBroker(this.#options.nodeId)?.lacksStore)
+      this.announce()
     if (value?.incarnationId !== this.#incarnationId) return
     this.#registered.resolve()
     this.#isAwaited = false
@@ -136,7 +143,7 @@ export class Registration {
     const mayRegister = (id: number) => !isRemoved(metadata, id) || (id === nodeId && quorum.votesAlone)
     const admitted = () => new Map([...all].filter(([id]) => mayRegister(id)))
     // If this broker is no longer the controller, the next one registers all.
-    change(() => registerBrokers(metadata, admitted(), quorum.firstLevel))
+    change(() => withStoreMarks(metadata, registerBrokers(metadata, admitted(), quorum.firstLevel)))
       .then(followBrokers)
       .catch(() => {})
   }
@@ -170,7 +177,7 @@ function registerBrokers(
     const known = metadata.findBroker(nodeId)
     // An operator may have announced the address that the next process of this node will have.
     const kept = known?.incarnationId === image.incarnationId ? known.peerAddress : null
-    const value = { ...image, peerAddress: kept ?? image.peerAddress }
+    const value = { ...image, peerAddress: kept ?? image.peerAddress, lacksStore: known?.lacksStore ?? false }
     const isKnown = known !== undefined && bytesOf(known).equals(bytesOf(value))
     // A broker that is too old for the cluster notices that itself, and stops.
     const fits = levelsOf(value).newest >= metadata.featureLevel

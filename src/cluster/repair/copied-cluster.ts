@@ -19,7 +19,11 @@ import type { OpenMetadata } from './metadata-start.ts'
 
 /** Makes the store read-only if the metadata is in a copied folder. Only the controller can. */
 export async function protectOriginal(
-  { metadata, hasStore, clock }: { metadata: Metadata; hasStore?: boolean; clock: Clock },
+  {
+    metadata,
+    registration,
+    clock,
+  }: { metadata: Metadata; registration: { store: string | null }; clock: Clock },
   { log, holder }: OpenMetadata,
 ): Promise<void> {
   if (!holder.rollback.isCopy) return
@@ -30,7 +34,10 @@ export async function protectOriginal(
     // of one would count as duplicates of the other's.
     const nextProducerId = producerIdAfterLoss(metadata.nextProducerId, clock.wall())
     const ids = log.replica.jump ? [] : [{ type: 'producerIds' as const, nextProducerId }]
-    return { changes: hasStore || !metadata.tiers.isEmpty ? [change, ...ids] : ids, result: undefined }
+    return {
+      changes: registration.store || !metadata.tiers.isEmpty ? [change, ...ids] : ids,
+      result: undefined,
+    }
   })
 }
 

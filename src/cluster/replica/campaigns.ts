@@ -52,6 +52,8 @@ export interface CampaignsOptions {
   timeoutMs: number
   isAlive: (nodeId: number) => boolean
   isLost?: (group: LogIdentity, voter: ReplicaId) => boolean
+  /** Returns false if the settings of a broker keep it from serving all of a partition. */
+  canServe?: (group: LogIdentity, nodeId: number) => boolean
   /** Returns the longest round trip to another broker. */
   roundTripMs: () => number
   /** Returns whether a replica must not campaign yet; see `ReadLeases`. */
@@ -192,10 +194,12 @@ export class Campaigns {
     return Math.min(Math.max(backoffMs, diskMs), this.#options.timeoutMs * STALLS)
   }
 
-  /** Returns the place of a replica among those whose brokers can be reached. */
-  #rankOf({ id: own, voters }: Replica): number {
-    const alive = voters.members.filter(id => this.#options.isAlive(nodeOf(id)))
-    return Math.max(0, alive.indexOf(own))
+  /** Returns the place of a replica among those whose brokers can be reached, and can serve it. */
+  #rankOf({ id: own, voters, identity }: Replica): number {
+    const { isAlive, canServe = () => true } = this.#options
+    const able = voters.members.filter(id => isAlive(nodeOf(id)) && canServe(identity, nodeOf(id)))
+    // It still campaigns, because it may be the only one with all committed records.
+    return canServe(identity, nodeOf(own)) ? Math.max(0, able.indexOf(own)) : able.length
   }
 
   #schedule(): void {

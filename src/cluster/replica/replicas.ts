@@ -68,6 +68,8 @@ export interface ReplicasOptions {
   throttle: CopyLimits
   /** Returns whether a voter has said that it no longer votes, although its broker may be running. */
   isLost?: (group: LogIdentity, voter: ReplicaId) => boolean
+  /** Returns false if the settings of a broker keep it from serving all of a partition. */
+  canServe: (group: LogIdentity, nodeId: number) => boolean
 }
 
 const NUDGE_MS = 200
@@ -205,7 +207,9 @@ export class Replicas implements ReplicaNetwork {
         const { inSync, isServing, term } = replica
         const last = handed.get(replica)?.successor
         if (last === undefined && !isServing) continue
-        const others = inSync.filter(id => id !== own)
+        const followers = inSync.filter(id => id !== own)
+        const able = followers.filter(id => this.canServe(replica.identity, id))
+        const others = able.length > 0 ? able : followers
         // A successor ignores the request if it has not heard of this leader yet, so the request is repeated.
         const successor = others.find(id => id === last) ?? others[index % others.length]!
         handed.set(replica, { term, successor })
@@ -479,8 +483,18 @@ export class Replicas implements ReplicaNetwork {
     return this.#options.clock.mono() - this.#options.lagMs()
   }
 
+  canServe(group: LogIdentity, nodeId: number): boolean {
+    return this.#options.canServe(group, nodeId)
+  }
+
+  #handOver({ identity: group, term, inSync }: Replica): void {
+    const successor = inSync.find(id => this.canServe(group, id))
+    if (successor !== undefined)
+      this.transfers.ask([{ group, nodeId: this.#options.nodeId, term, inSync }], successor)
+  }
+
   #watch(): void {
-    const { clock, timeoutMs } = this.#options
+    const { clock, timeoutMs, nodeId } = this.#options
     clock.after(
       timeoutMs / 2,
       () => {
@@ -488,6 +502,7 @@ export class Replicas implements ReplicaNetwork {
         this.partners.recount(this.#replicas.values())
         for (const replica of this.#replicas.values())
           if (replica.isLeader && !this.campaigns.mayLead(replica)) replica.resign()
+          else if (replica.isServing && !this.canServe(replica.identity, nodeId)) this.#handOver(replica)
         if (!this.#isClosed) this.#watch()
       },
       'replicas-watch',

@@ -154,6 +154,10 @@ export const BrokerMetadataValue = message('BrokerMetadataValue', {
     listedVoters: int32.default(0).tagged(10),
     /** The settings that must agree, unless they have their defaults. Null for an earlier build. */
     settings: arrayOf({ name: string, value: string }).nullable().default(null).tagged(12),
+    /** Where the node's remote store is. Empty if it has none, and null for an earlier build. */
+    store: string.nullable().default(null).tagged(13),
+    /** Set by the controller if that is not the store of the cluster; see `cluster-store`. */
+    lacksStore: bool.default(false).tagged(14),
     // Stored records may have tag 6, which must get no new meaning.
   },
 })

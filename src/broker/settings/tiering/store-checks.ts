@@ -64,6 +64,15 @@ export function storeWarnings(settings: NodeSettings): string[] {
   ]
 }
 
+/** Returns a text that is the same for all spellings of a store's address. Empty if tiering is off. */
+export function storeLocationOf(settings: SettingsReader): string {
+  const location = settings.value(ENABLE) && parseStoreUrl(settings.value(STORE)!)
+  if (!location) return ''
+  if ('folder' in location) return location.folder
+  const endpoint = settings.value(ENDPOINT)
+  return `${location.bucket}/${location.prefix} at ${endpoint ? new URL(endpoint).href : 'Amazon'}`
+}
+
 function isOwn(settings: NodeSettings, endpoint: string | null): boolean {
   if (!endpoint) return false
   const { hostname, port } = new URL(endpoint)
