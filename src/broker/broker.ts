@@ -28,6 +28,7 @@ import type { LevelRange } from '../cluster/metadata/feature-level.ts'
 import { Metadata } from '../cluster/metadata/metadata.ts'
 import type { Partition } from '../cluster/partitions/partition.ts'
 import type { Readiness } from '../cluster/readiness.ts'
+import { AuditLog } from '../security/audit-log.ts'
 import type { Principal } from '../security/authorizer.ts'
 import { DataFolderError, ForeignFolderError } from '../storage/directory/data-folder.ts'
 import type { LogDirectory } from '../storage/directory/log-directory.ts'
@@ -483,6 +484,8 @@ function contextOf(
   stops.push(() => keys.close())
   const tokens = new TokenIssuer({ config, cluster, users, clock, time, random, logger })
   stops.push(() => tokens.close())
+  const audit = new AuditLog(logger, clock)
+  stops.push(() => audit.close())
   const logLevels = new LogLevels(logger)
   for (const written of [settings.shared, settings.own]) ignored.warnOfBroker(written)
   const sessionsMax = config.value('max.incremental.fetch.session.cache.slots')
@@ -499,6 +502,7 @@ function contextOf(
     alterations: new ConfigAlterations({ settings, cluster, logLevels, ignored, certificates, protection }),
     certificates,
     logLevels,
+    audit,
     apis: () => advertisedApis(handlers, context),
     cluster,
     users,

@@ -19,6 +19,7 @@ import type { TransactionCoordinator } from '../coordinator/transaction-coordina
 import type { ApiVersion } from '../protocol/messages/api-versions.ts'
 import type { RequestBudget } from '../protocol/request-budget.ts'
 import type { AnyApi } from '../protocol/schema.ts'
+import type { AuditLog } from '../security/audit-log.ts'
 import type { Authorizer } from '../security/authorizer.ts'
 import type { SignedLogins } from '../security/signed-login.ts'
 import type { Cleaner } from '../storage/directory/cleaner.ts'
@@ -95,6 +96,7 @@ export interface BrokerContext {
   readonly time: RetentionClock
   readonly random: Random
   readonly logger: Logger
+  readonly audit: AuditLog
   /**
    * Returns the reason why producers may not append to a partition at the moment, or undefined if they may.
    */

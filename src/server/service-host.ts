@@ -57,6 +57,7 @@ export function serviceHostOf(
       addressesOf(broker, shared.httpPorts(), shared.ipAddresses()),
     ),
     insight: broker.insight,
+    audit: context.audit,
     turnBudget: new TurnQueue(context.clock),
     allowsFaults: broker.allowsFaults,
     faultsFor: (operation, bucket) => context.interceptor?.faultsFor?.(operation, bucket),

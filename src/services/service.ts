@@ -36,6 +36,7 @@ import type { TopicImage } from '../cluster/metadata/metadata.ts'
 import type { ReplicatedLog } from '../cluster/partitions/replicated-log.ts'
 import type { Readiness } from '../cluster/readiness.ts'
 import type { SchemaSource } from '../schemas/format.ts'
+import type { AuditLog } from '../security/audit-log.ts'
 import type { Principal } from '../security/authorizer.ts'
 import type { UserSource } from '../security/credentials.ts'
 import type { BusAccess } from './bus-access.ts'
@@ -185,6 +186,8 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
   readonly pastTopics: PastTopics
   /** The time in a turn of the event loop that all long loops of this service share. */
   readonly turnBudget: TurnBudget
+  /** Hears of every request that has deleted something. */
+  readonly audit: AuditLog
   /** Whether `authenticate` takes nobody for ANONYMOUS. */
   readonly needsLogin: boolean
   /** Whether `loggerhead.console.mode` forbids all changes through `loggerhead.http.port`. */

@@ -3,6 +3,7 @@ import { silentLogger } from '../../src/base/logger.ts'
 import { SeededRandom } from '../../src/base/random.ts'
 import { KvAuthorizer } from '../../src/kv/access/kv-authorizer.ts'
 import { Region } from '../../src/kv/region/region.ts'
+import { AuditLog } from '../../src/security/audit-log.ts'
 import { kvMethods } from '../../src/services/etcd/grpc/kv-service.ts'
 import { leaseMethods } from '../../src/services/etcd/grpc/lease-service.ts'
 import type { EtcdMethods } from '../../src/services/etcd/grpc/method.ts'
@@ -66,6 +67,7 @@ export async function openWeb(
       return { node, services: { ...served, ...services } }
     },
     isUsed: () => opened > 0,
+    audit: new AuditLog(silentLogger, clock),
     hasController: () => true,
     readiness: node.readiness,
     identity: node,

@@ -18,6 +18,7 @@ import {
   type RequestContext,
 } from '../context.ts'
 import { hasRules } from './access.ts'
+import { audit, isAudited } from './audited-requests.ts'
 import { authorize } from './authorize.ts'
 import { forward, serveConfirmed } from './forward.ts'
 import { budgetOf, MeteredRequest } from './metered-request.ts'
@@ -96,8 +97,9 @@ interface HandlerParts<Request extends Fields, Response extends Fields> {
  */
 export function handler<Request extends Fields, Response extends Fields>(
   api: Api<Request, Response, ApiWithRight>,
-  parts: HandlerParts<Request, Response>,
+  declared: HandlerParts<Request, Response>,
 ): Handler {
+  const parts = isAudited(api) ? withAudit(api, declared) : declared
   const keepsFrame = Object.values(api.request.fields).some(hasRecords)
   return {
     api,
@@ -121,6 +123,20 @@ export function handler<Request extends Fields, Response extends Fields>(
       if (parts.kind === 'dialog' || (isSmall && parts.kind !== 'query'))
         return serveDecoded(api, parts, request, context)
       return serveMetered(api, parts, { request, requestBytes, reader, position }, context)
+    },
+  }
+}
+
+function withAudit<Request extends Fields, Response extends Fields>(
+  api: Api<Request, Response>,
+  parts: HandlerParts<Request, Response>,
+): HandlerParts<Request, Response> {
+  return {
+    ...parts,
+    async handle(request, context) {
+      const response = await parts.handle(request, context)
+      if (response) audit(api, request, response as AnyBody, context)
+      return response
     },
   }
 }

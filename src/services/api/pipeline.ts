@@ -3,7 +3,7 @@
  * request takes the same steps:
  *
  *     find the route ─► authenticate ─► refuse changes in read-only mode ─► check the input ─► check the right
- *                    ─► serve
+ *                    ─► serve ─► audit
  *
  * Invariants:
  * - No handler runs before the permission that its route declares is checked.
@@ -84,7 +84,10 @@ export class RoutePipeline<Route extends ApiRoute> {
       const body = route.body && checkInput(await readBody(), route.body)
       const call = { host, principal, request }
       requireRouteRight(route.right, call, input, body)
-      return await api.respond({ name: route.name, route, input, body, isChange, call })
+      const response = await api.respond({ name: route.name, route, input, body, isChange, call })
+      if (route.isAudited ?? request.method === 'DELETE')
+        host.audit.note(principal, { action: route.name, target: fieldsOf(input), detail: fieldsOf(body) })
+      return response
     } catch (error) {
       // A client that has gone makes its handler fail in many ways, and none of them is a bug.
       if (request.signal.aborted) throw error
@@ -114,4 +117,10 @@ export class RoutePipeline<Route extends ApiRoute> {
     if (authenticate) return authenticate(request, this.#host)
     return this.#host.authenticate(request, this.#api.port === 'http' ? 'http' : undefined)
   }
+}
+
+function fieldsOf(input: unknown): string {
+  return Object.entries(input ?? {})
+    .map(([name, value]) => `${name}=${typeof value === 'object' ? JSON.stringify(value) : value}`)
+    .join(' ')
 }

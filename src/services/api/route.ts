@@ -54,6 +54,8 @@ export interface ApiRoute<
   readonly right: RouteRight<v.InferOutput<Schema>, Body>
   /** Whether it changes nothing, although its method is not GET. It then works in read-only mode too. */
   readonly isSafe?: boolean
+  /** Whether the audit log gets its input and its body. Default: if its method is DELETE. */
+  readonly isAudited?: boolean
   /** The bodies that the handler reads itself, by media type. Only the OpenAPI document uses them. */
   readonly rawBodies?: Readonly<Record<string, v.GenericSchema | undefined>>
   /** The optional headers that the handler reads and checks itself, for the same document. */

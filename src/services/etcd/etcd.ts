@@ -2,9 +2,11 @@
  * Opens the service. It answers at once: the first call that needs the store opens it, and creates its topic
  * if necessary. When the broker opens the store again, clients go on with the new one on their connections.
  */
+
 import type { RpcLimits, RpcMethod } from '../../base/rpc.ts'
 import type { KvNode, KvReplica } from '../../broker/kv/kv-node.ts'
 import type { Service, ServiceHost } from '../service.ts'
+import { auditServices } from './grpc/audit.ts'
 import { CallCounts } from './grpc/call-counts.ts'
 import { etcdServices, rpcMethodsOf } from './grpc/etcd-services.ts'
 import { methodsOnceOpen } from './grpc/store-opening.ts'
@@ -38,6 +40,7 @@ export async function open(host: Host): Promise<Service> {
   const web = new StoreWeb({
     ...opening,
     random,
+    audit: host.audit,
     idleMs: settings.value('loggerhead.kv.transaction.idle.ms'),
     open: () => procedures.open(),
   })
@@ -79,7 +82,8 @@ class Procedures {
     const progressMs = settings.value('loggerhead.kv.watch.progress.ms')
     const node = storeNodeOf(replica, this.#host)
     const { authorizer } = this.#kv
-    const services = this.calls.count(etcdServices(node, { clock, random, progressMs, authorizer }))
+    const served = etcdServices(node, { clock, random, progressMs, authorizer })
+    const services = this.calls.count(auditServices(served, this.#host.audit, authorizer))
     for (const [path, method] of rpcMethodsOf(services)) this.byPath.set(path, this.calls.countBytes(method))
     this.#served = { replica, node, services }
     return this.#served

@@ -33,6 +33,7 @@ export function exportRoutesOf({ kind, logs }: ExportContext): Routes<ApiRoute<C
       summary: `Runs the command ${command} on a ${noun}.`,
       input: Named,
       body: input,
+      isAudited: rights.includes('DELETE'),
       right: ({ name }, body) => on(name, 'ALTER', ...rights, ...('rules' in body ? DATA_RIGHTS : [])),
       serve: ({ name }, { admin }, body) => admin.change(name, command, body),
     }),

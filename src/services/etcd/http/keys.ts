@@ -24,6 +24,7 @@ import type { InteractiveTransaction } from '../../../kv/server/interactive-tran
 import { endOfPrefix, type Item, readItems } from '../../../kv/server/items.ts'
 import type { KvStore } from '../../../kv/server/kv-store.ts'
 import { completeMessage } from '../../../protocol/protobuf/protobuf-message.ts'
+import type { AuditLog } from '../../../security/audit-log.ts'
 import { successorOf } from '../../../storage/engine/key-order.ts'
 import type { Routes } from '../../router.ts'
 import { checkPut } from '../grpc/authorize.ts'
@@ -45,6 +46,7 @@ export interface KeyRequest {
   readonly store: KvStore
   readonly clock: Clock
   readonly authorizer: KvAuthorizer
+  readonly audit: AuditLog
   readonly rights: ClientRights
   /** The transaction to which the request belongs. */
   readonly transaction: InteractiveTransaction | undefined
@@ -184,17 +186,24 @@ async function put(key: Buffer, one: KeyRequest): Promise<HttpResponse> {
 }
 
 async function remove(key: Buffer, one: KeyRequest): Promise<HttpResponse> {
-  const { request, rights, transaction } = one
+  const { request, rights, audit, transaction } = one
+  const report = (detail?: string): HttpResponse => {
+    audit.note(
+      { user: rights.user, host: request.clientHost },
+      { action: 'DeleteKey', target: `${key}`, detail },
+    )
+    return { status: 204 }
+  }
   rights.requireWrite(key)
   if (transaction) {
     refuseConditions(request)
     transaction.write(key, undefined)
-    return { status: 204 }
+    return report('if its transaction commits')
   }
   const change = { deleteRange: completeMessage(DeleteRangeRequest, { key }) }
   const { refusal, response } = await changeIf(key, change, one)
   if (refusal) return refusal
-  return response?.deleteRange?.deleted ? { status: 204 } : json(404, { message: 'there is no such key' })
+  return response?.deleteRange?.deleted ? report() : json(404, { message: 'there is no such key' })
 }
 
 /** Carries out a change if the key is as the client expects. Both are one command. */

@@ -9,6 +9,7 @@ import { HttpError, type HttpRequest, type HttpResponse, pathOf, queryOf } from 
 import { SMALL_MESSAGE_BYTES } from '../../../base/rpc.ts'
 import { ALL_RIGHTS } from '../../../kv/access/kv-authorizer.ts'
 import { KvError, type KvErrorName } from '../../../kv/errors.ts'
+import type { AuditLog } from '../../../security/audit-log.ts'
 import { type RouteMatch, type Routes, routeFinder } from '../../router.ts'
 import type { EtcdMethods } from '../grpc/method.ts'
 import type { StoreNode } from '../grpc/store-node.ts'
@@ -45,6 +46,7 @@ export interface ServedStore {
 }
 
 export interface StoreWebOptions extends TransactionsOptions, OpeningOptions {
+  readonly audit: AuditLog
   /** Opens the store if necessary. */
   readonly open: () => Promise<ServedStore>
 }
@@ -117,7 +119,7 @@ export class StoreWeb {
   ): Promise<HttpResponse> {
     try {
       requireKnownParameters(query)
-      const { authorizer, clock } = this.#options
+      const { authorizer, audit, clock } = this.#options
       const { node } = await this.#opening.wait({ headers: request.header, signal: request.signal })
       const rights = authorizer.isOpenTo(request.header)
         ? ALL_RIGHTS
@@ -137,6 +139,7 @@ export class StoreWeb {
         store,
         clock,
         authorizer,
+        audit,
         rights,
         transaction,
         transactions,

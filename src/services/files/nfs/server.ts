@@ -11,7 +11,7 @@ import { procedures } from './procedures.ts'
 import { type Call, type Messages, serveRpc } from './rpc.ts'
 import { FileSystems } from './target.ts'
 
-type Host = Pick<ServiceHost, 'clock' | 'logger' | 'metrics' | 'isProtected'>
+type Host = Pick<ServiceHost, 'audit' | 'clock' | 'logger' | 'metrics' | 'isProtected'>
 
 const MOUNT_ADVICE: Readonly<Record<string, string>> = {
   ACCES: "the address list lacks the client, or a folder's mode forbids it: see `loggerhead files describe`",
@@ -54,10 +54,20 @@ export function openNfs(host: Host, logs: BlobLogs<FileSystemMachine>): TcpHandl
         return result
       },
     }))
-  const nfs = async (name: string, args: { handle: Buffer }, call: Call) =>
-    name === 'NULL'
-      ? {}
-      : procedures[name as keyof typeof procedures](args as never, await systems.open(args.handle, call))
+  const nfs = async (name: string, args: { handle: Buffer; name?: string }, call: Call) => {
+    if (name === 'NULL') return {}
+    const target = await systems.open(args.handle, call)
+    const result = await procedures[name as keyof typeof procedures](args as never, target)
+    if (name === 'REMOVE' || name === 'RMDIR') {
+      const actor = { user: call.user && `uid ${call.user.uid}`, host: call.client.host }
+      host.audit.note(actor, {
+        action: name,
+        target: target.log.name,
+        detail: `${args.name} in inode ${target.inode}`,
+      })
+    }
+    return result
+  }
   const programs = new Map([
     [NFS.program, tableOf(NFS.procedures, nfs)],
     [

@@ -62,6 +62,8 @@ export interface S3Call extends S3Context {
   readonly isSigned: boolean
   readonly cause: Cause
   readonly signal: AbortSignal
+  /** Tells the audit log what the operation has deleted: an object, or by default the request's target. */
+  audit(effect?: { key?: string; detail?: string | undefined; isWhole?: boolean }): void
   /** Returns the bucket of the request, or throws NoSuchBucket. */
   bucket(): Promise<Bucket>
   /** Returns whether the caller has a right on a bucket. A public prefix does not count. */

@@ -128,6 +128,12 @@ export class S3Server {
       cause: { ...principal, requestId },
       signal: http.signal,
       bucket: async () => (exchange.bucket ??= await requireBucket(buckets, bucketName)),
+      audit: ({ key: name = key, ...effect } = {}) =>
+        host.audit.note(principal, {
+          action: exchange.operation!,
+          target: name ? `${bucketName}/${name}` : bucketName,
+          ...effect,
+        }),
       hasRight,
       authorize: async (right, name, publicKey) => {
         if (hasRight(right, name)) return

@@ -47,7 +47,7 @@ const findRoute = routeFinder(REGISTRY_ROUTES)
 /** Size of the parts in which a long list is sent. */
 const PART_BYTES = 64 << 10
 
-type Host = Pick<ServiceHost, 'authenticate' | 'authorize' | 'allows'>
+type Host = Pick<ServiceHost, 'authenticate' | 'authorize' | 'allows' | 'audit'>
 
 /** `onResponse` hears of each response, with its error if it has one. */
 export function registryApi(
@@ -87,7 +87,11 @@ export async function callRoute(
   const call = new Call(request, parts, { rights, right, ...match })
   try {
     if (typeof right === 'function') right(call)
-    return await serve(call, parts)
+    const result = await serve(call, parts)
+    const detail = match.query.get('permanent') === 'true' ? 'permanent' : undefined
+    if (request.method === 'DELETE')
+      rights.audit({ action: 'DELETE in the registry', target: pathOf(request.url), detail })
+    return result
   } finally {
     call.end()
   }

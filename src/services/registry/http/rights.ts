@@ -3,8 +3,10 @@
  * Kafka's tools. So a subject has the rights of the topic with its name, less its context and `-key` or
  * `-value`.
  */
+
 import type { Owner } from '../../../base/owner-quota.ts'
 import { Operation } from '../../../security/acl.ts'
+import type { AuditEntry } from '../../../security/audit-log.ts'
 import { ownerOf, type Principal } from '../../../security/authorizer.ts'
 import { onCluster, onTopic } from '../../api/rights.ts'
 import type { ServiceHost } from '../../service.ts'
@@ -12,10 +14,10 @@ import { Code, RegistryError } from '../state/errors.ts'
 import { isContext, topicOf } from '../state/subjects.ts'
 
 export class Rights {
-  readonly #host: Pick<ServiceHost, 'authorize' | 'allows'>
+  readonly #host: Pick<ServiceHost, 'authorize' | 'allows' | 'audit'>
   readonly #principal: Principal
 
-  constructor(host: Pick<ServiceHost, 'authorize' | 'allows'>, principal: Principal) {
+  constructor(host: Pick<ServiceHost, 'authorize' | 'allows' | 'audit'>, principal: Principal) {
     this.#host = host
     this.#principal = principal
   }
@@ -23,6 +25,11 @@ export class Rights {
   /** The user towards whose share of the registry a write counts. */
   get owner(): Owner {
     return ownerOf(this.#principal.user)
+  }
+
+  /** Reports what the user has deleted. */
+  audit(entry: AuditEntry): void {
+    this.#host.audit.note(this.#principal, entry)
   }
 
   maySee(subject: string): boolean {

@@ -110,7 +110,10 @@ function setter(
   read: (call: S3Call) => Promise<ConfigurationChange>,
 ): Operation {
   const handle = async (call: S3Call) => {
-    await (await call.bucket()).write('configure', await read(call))
+    const [bucket, change] = [await call.bucket(), await read(call)]
+    await bucket.write('configure', change)
+    if (change.kind === 'lifecycle' || change.kind === 'versioning')
+      call.audit({ detail: JSON.stringify(change.value) })
     return { status }
   }
   return { ...getter(name, subresource, handle), method: 'PUT', right: 'ALTER_CONFIGS' }

@@ -45,6 +45,7 @@ export const bucketOperations: readonly Operation[] = [
       const bucket = await call.bucket()
       await awaitEvents(bucket, call.host.clock)
       await deleteBucket(bucket)
+      call.audit({ isWhole: true })
       return { status: 204 }
     },
   },

@@ -46,6 +46,7 @@ export const multipartOperations: readonly Operation[] = [
     ...ofUpload,
     async handle(call) {
       await (await call.bucket()).write('abortUpload', uploadOf(call))
+      call.audit()
       return { status: 204 }
     },
   },

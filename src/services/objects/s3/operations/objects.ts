@@ -90,6 +90,7 @@ async function putObject(call: S3Call): Promise<HttpResponse> {
 async function deleteObject(call: S3Call): Promise<HttpResponse> {
   const deletion = { ...addressOf(call), ifMatch: call.headers.get('if-match'), cause: call.cause }
   const deleted = await (await call.bucket()).write('deleteObject', deletion)
+  call.audit({ detail: deletion.versionId })
   return {
     status: 204,
     headers: { ...versionHeaders(deleted), ...(deleted.isMarker && { 'x-amz-delete-marker': 'true' }) },
@@ -112,6 +113,7 @@ async function deleteObjects(call: S3Call): Promise<HttpResponse> {
     try {
       const deletion = { key: requireKey(names.Key), versionId: names.VersionId, ifMatch, cause: call.cause }
       const { isMarker, versionId } = await bucket.write('deleteObject', deletion)
+      call.audit({ key: deletion.key, detail: deletion.versionId })
       const marker = isMarker && { DeleteMarker: true, DeleteMarkerVersionId: versionId }
       results[i] = isQuiet ? {} : { Deleted: { ...names, ...marker } }
     } catch (error) {

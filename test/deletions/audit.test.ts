@@ -1,0 +1,125 @@
+/**
+ * Deletes something on each port, and reads the log.
+ *
+ * @module-tag system
+ */
+
+import { expect, test } from 'vitest'
+import { type LogFields, silentLogger } from '../../src/base/logger.ts'
+import { handlers } from '../../src/broker/handlers/index.ts'
+import { isAudited } from '../../src/broker/requests/audited-requests.ts'
+import { alterConfigs } from '../../src/client/admin/configs.ts'
+import { commitOffsets, deleteOffsets } from '../../src/client/group-offsets.ts'
+import { deleteTopics, trimPartitions } from '../../src/client/topics.ts'
+import { CONSOLE_PORT, ConsoleScene } from '../support/console-scene.ts'
+import { createFileSystem, exportListeners, NFS_PORT } from '../support/export-scene.ts'
+import { NfsClient } from '../support/nfs-client.ts'
+import { BILLING, PushScene } from '../support/push-scene.ts'
+import { playS3 } from '../support/s3-scene.ts'
+
+function auditLines() {
+  const lines: string[] = []
+  const info = ({ event, user, client, action, target, detail = '' }: LogFields) => {
+    if (event === 'audit') lines.push(`${user}@${client} ${action} ${target} ${detail}`.trim())
+  }
+  return { lines, logger: { ...silentLogger, info } }
+}
+
+test('requests of Kafka are logged once with their user, unless they are refused, and without secrets', async () => {
+  const { lines, logger } = auditLines()
+  const users = { ann: ['ALL TOPIC *', 'ALL GROUP *', 'ALL CLUSTER'] } as const
+  const story = async (scene: ConsoleScene) => {
+    await scene.createTopic('t')
+    await scene.cluster.produce('t', ['a', 'b'])
+    const broker = scene.cluster.brokers.values().find(({ context }) => !context.cluster.isController)!
+    const ann = await broker.clientFor({ user: 'ann', host: '10.0.0.7' }, { clientId: 'test' })
+    const { topicId } = await ann.requireTopic('t')
+    const place = { topic: 't', partition: 0, offset: 1 }
+    await trimPartitions(ann, [place])
+    await trimPartitions(ann, [{ ...place, offset: 99 }])
+    await alterConfigs(ann, { type: 'topic', name: 't' }, [
+      { operation: 'set', name: 'retention.ms', value: '1' },
+    ])
+    await alterConfigs(ann, { type: 'broker', name: '' }, [{ operation: 'set', name: 'pin', value: '1234' }])
+    await commitOffsets(ann, 'g', [place])
+    await deleteOffsets(ann, 'g', [place])
+    await scene.as('ann').call('DELETE /group', { name: 'g' })
+    await deleteTopics(ann, ['t', 'missing'])
+    expect(lines).toEqual([
+      'ann@10.0.0.7 DeleteRecords t partition 0 begins at 1',
+      'ann@10.0.0.7 IncrementalAlterConfigs topic t set retention.ms=1',
+      'ann@10.0.0.7 IncrementalAlterConfigs broker defaults set pin',
+      'ann@10.0.0.7 OffsetDelete g t-0',
+      'ann@client DeleteGroups g',
+      'ann@client DELETE /group name=g',
+      `ann@10.0.0.7 DeleteTopics t id ${topicId}`,
+    ])
+  }
+  await ConsoleScene.play(story, {
+    brokers: 2,
+    users,
+    logger,
+    settings: { 'offsets.topic.num.partitions': 1 },
+  })
+})
+
+test('the deletion of objects, keys, schemas and files is logged', async () => {
+  const { lines, logger } = auditLines()
+  const settings = { ...exportListeners(1), 'loggerhead.schemas.listeners': 'http://broker-1:8081' }
+  await playS3(
+    async (s3, { cluster }) => {
+      for (const request of ['PUT /photos', 'PUT /photos/a', 'DELETE /photos', 'DELETE /photos/a'])
+        await s3(request)
+      await s3('POST /photos?delete', { body: '<Delete><Object><Key>b</Key></Object></Delete>' })
+      await s3('DELETE /photos')
+
+      const send = (port: number, line: string, body?: object) =>
+        cluster.portOf(1, port).fetch(line, JSON.stringify(body), { 'content-type': 'application/json' })
+      const deleting = (key: string) => [{ request_delete_range: { key: btoa(key) } }]
+      for (const method of ['PUT', 'DELETE']) await send(2379, `${method} /kv/v1/keys/a`)
+      await send(2379, 'POST /v3/kv/deleterange', { key: btoa('a'), range_end: btoa('z') })
+      await send(2379, 'POST /v3/kv/txn', { success: deleting('b'), failure: deleting('c') })
+      await send(2379, 'POST /v3/kv/compaction', { revision: 2 })
+
+      await send(8081, 'POST /subjects/s/versions', { schema: '"int"' })
+      await send(8081, 'DELETE /subjects/s')
+
+      await createFileSystem(cluster, 'shared')
+      const network = cluster.simulation.network.host('10.0.0.7')
+      const nfs = await NfsClient.connect(network, { host: 'broker-1', port: NFS_PORT })
+      const handle = await nfs.mount('/shared')
+      await nfs.create(handle, 'f')
+      await nfs.call('REMOVE', { handle, name: 'f' })
+      await send(CONSOLE_PORT, 'DELETE /files/shared')
+    },
+    { logger, settings },
+  )
+  expect(lines).toEqual([
+    'ANONYMOUS@127.0.0.1 DeleteObject photos/a',
+    'ANONYMOUS@127.0.0.1 DeleteObjects photos/b',
+    'ANONYMOUS@127.0.0.1 DeleteBucket photos',
+    'ANONYMOUS@client DeleteKey a',
+    'ANONYMOUS@client DeleteRange a up to z',
+    'ANONYMOUS@client DeleteKey b',
+    'ANONYMOUS@client Compact revision 2',
+    'ANONYMOUS@client DELETE in the registry /subjects/s',
+    'uid 0@10.0.0.7 REMOVE shared f in inode 1',
+    'ANONYMOUS@client DELETE /files/:name name=shared',
+  ])
+})
+
+test('the deletion of a subscription is logged', async () => {
+  const { lines, logger } = auditLines()
+  const story = async (scene: PushScene) => {
+    await scene.put()
+    await scene.caller.fetch(`DELETE ${BILLING}`)
+    expect((await scene.caller.fetch(`GET ${BILLING}`)).status).toBe(404)
+  }
+  await PushScene.play(story, { logger })
+  expect(lines).toContainEqual(expect.stringContaining('DELETE /subscriptions/:name name=billing'))
+})
+
+test('every API of Kafka that deletes or removes is audited, but for ACLs, which have their own event', () => {
+  const missing = handlers.filter(({ api }) => /Delete|Remove|Unregister/.test(api.name) && !isAudited(api))
+  expect(missing.map(({ api }) => api.name)).toEqual(['DeleteAcls'])
+})
