@@ -331,7 +331,7 @@ describe('expiry:', () => {
   })
 
   test('offsets of a group without members expire individually, by their commit time or their own retention time', async () => {
-    const { coordinator, clock, log } = await openCoordinator()
+    const { coordinator, clock, log, warnings } = await openCoordinator()
     await coordinator.commitOffsets(commitRequest('g', { 0: 1 }, { retentionTimeMs: 1_000 }), { version: 4 })
     await coordinator.commitOffsets(commitRequest('g', { 1: 2 }), commitV9)
     await clock.advance(600_000)
@@ -342,6 +342,7 @@ describe('expiry:', () => {
     expect(await committed(coordinator, 'g')).toEqual({ 't-2': 3 })
     await clock.advance(week)
     expect(log.records.filter(({ value }) => value === null)).toHaveLength(4)
+    expect(warnings).toEqual(Array(3).fill(expect.stringContaining('committed offsets have expired')))
   })
 
   test('offsets survive a clock that is temporarily ten days ahead', async () => {

@@ -121,6 +121,10 @@ export class GroupPartition implements PartitionCoordinator {
     return this.#groups.size
   }
 
+  get logger() {
+    return this.#context.logger
+  }
+
   groups(): IterableIterator<GroupEntry> {
     return this.#groups.values()
   }

@@ -183,6 +183,9 @@ async function forEachGroup(
   if (failures.length > 0) throw failures[0]
 }
 
+const EXPIRED =
+  'committed offsets have expired (offsets.retention.minutes): a consumer that returns begins at its auto.offset.reset'
+
 async function expireGroup(
   partition: GroupPartition,
   entry: GroupEntry,
@@ -210,6 +213,8 @@ async function expireGroup(
     // Members may have joined while the offsets were read. Offsets of the topics that they subscribe to do
     // not expire, so each offset is checked again.
     const going = expired.filter(isGoing)
+    const aged = going.filter(offset => !isLeftover(offset, topics))
+    if (aged.length > 0) partition.logger.warn({ group: id, partitions: aged.length }, EXPIRED)
     const tombstones: KeyedRecord[] = going.map(offset => tombstone(group.id, offset))
     const isLeft =
       kept > 0 ||
