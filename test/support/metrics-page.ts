@@ -73,7 +73,7 @@ port, and \`broker.metrics()\` returns the text without HTTP.
 | Path | |
 | --- | --- |
 | \`/health/live\` | 200 while the process can continue, even during a long recovery; 503 when it needs a restart |
-| \`/health/ready\` | 200 when clients can connect, all log directories are online, all groups are loaded, and a node of a cluster knows a controller and has [caught up](cluster.md#readiness) since its start; otherwise 503, with the reasons as JSON. Partitions without a leader are named too |
+| \`/health/ready\` | 200 when clients can connect, all log directories are online, all groups are loaded, and a node of a cluster knows a controller and has [caught up](cluster.md#readiness) since its start; otherwise 503, with the reasons as JSON. Partitions without a leader are named too, and so are [settings and clocks](deletions.md) that differ between brokers |
 | \`/metrics\` | all metrics in the Prometheus text format |
 
 \`\`\`yaml
