@@ -2,7 +2,7 @@
  * An operator who backs up a node while the faults happen, and restores the cluster from it at the end of the
  * run. A backup that fails, or that is not of one moment, is made again.
  */
-import { pause } from '../../src/base/clock.ts'
+import { type Clock, pause } from '../../src/base/clock.ts'
 import type { KafkaClient } from '../../src/client/kafka-client.ts'
 import { BackupWitness, type Promised } from '../support/backup-witness.ts'
 import {
@@ -54,7 +54,7 @@ export class BackupOperator {
       const { promised } = witness
       const calledAt = this.#nodes.clock.mono()
       const checks = this.#workloads.flatMap(workload => workload.atBackup?.() ?? [])
-      const backup = await this.#backUp()
+      const backup = await tryBackup(this.#node, this.#nodes.clock, this.#fail)
       const times = { calledAt, answeredAt: this.#nodes.clock.mono() }
       this.#checks = checks.map(check => () => check(times))
       if (typeof backup === 'string') reason = backup
@@ -63,27 +63,6 @@ export class BackupOperator {
     }
     if (!this.#made) this.#fail(`no backup has succeeded: ${reason}`)
     await witness.stop()
-  }
-
-  /** Resolves with a backup, or with the reason why there is none. */
-  async #backUp(): Promise<KeptBackup | string> {
-    const { host, change } = this.#node
-    let outcome: KeptBackup | string | undefined
-    backUpHost(host, DIRECTORIES).then(
-      backup => {
-        const { damaged, flaws, wasRunning } = backup
-        // An operator's mistake may have damaged the original, until its replica is replaced.
-        const damage = damaged[0] && `it is damaged: ${JSON.stringify(damaged[0])}`
-        outcome = damage ?? flaws[0] ?? (wasRunning ? backup : 'the broker was stopped')
-      },
-      error => {
-        if (!/ENOSPC|disk is full|could not be written/.test(error.message) && this.#node.change === change)
-          this.#fail(`a backup has failed: ${error.stack}`)
-        outcome = error.message
-      },
-    )
-    while (outcome === undefined && this.#node.change === change) await pause(this.#nodes.clock, POLL_MS)
-    return outcome ?? 'the node has failed'
   }
 
   /** Loses all disks, builds the cluster again from the backup, and lets the clients look at it. */
@@ -109,4 +88,29 @@ export class BackupOperator {
     for (const check of this.#checks) await check()
     this.counts.restores++
   }
+}
+
+/** Resolves with a backup, or with the reason why there is none. */
+export async function tryBackup(
+  node: ClusterNode,
+  clock: Clock,
+  fail: (text: string) => void,
+): Promise<KeptBackup | string> {
+  const { host, change } = node
+  let outcome: KeptBackup | string | undefined
+  backUpHost(host, DIRECTORIES).then(
+    backup => {
+      const { damaged, flaws, wasRunning } = backup
+      // An operator's mistake may have damaged the original, until its replica is replaced.
+      const damage = damaged[0] && `it is damaged: ${JSON.stringify(damaged[0])}`
+      outcome = damage ?? flaws[0] ?? (wasRunning ? backup : 'the broker was stopped')
+    },
+    error => {
+      if (!/ENOSPC|disk is full|could not be written/.test(error.message) && node.change === change)
+        fail(`a backup has failed: ${error.stack}`)
+      outcome = error.message
+    },
+  )
+  while (outcome === undefined && node.change === change) await pause(clock, POLL_MS)
+  return outcome ?? 'the node has failed'
 }

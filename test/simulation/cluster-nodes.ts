@@ -16,7 +16,14 @@ import { type ServedBroker, startServedBroker } from '../../src/server/served-br
 import { allSettings } from '../../src/services/catalogue.ts'
 import { ambush } from './ambush.ts'
 import { delayFrames, type Stall } from './delayed-frames.ts'
-import { describeFault, type Fault, FOUNDERS, type MemberChange, type StoreFaultKind } from './fault-plan.ts'
+import {
+  describeFault,
+  type Fault,
+  FOUNDERS,
+  type MemberChange,
+  type Misconfiguration,
+  type StoreFaultKind,
+} from './fault-plan.ts'
 import { FlippedBits } from './flipped-bits.ts'
 import { ForeignCluster } from './foreign-cluster.ts'
 import { makeMistake } from './mistakes.ts'
@@ -54,7 +61,7 @@ export const s3AddressOf = (nodeId: number) => ({ host: nameOf(nodeId), port: S3
 
 export type Settings = Readonly<Record<string, string | number>>
 
-export type Breakdown = Exclude<Fault['kind'], MemberChange | StoreFaultKind>
+export type Breakdown = Exclude<Fault['kind'], MemberChange | StoreFaultKind | Misconfiguration>
 
 export class ClusterNode {
   readonly id: number
@@ -69,6 +76,8 @@ export class ClusterNode {
   /** Whether the node was removed, or its disk has gone back. */
   mayBeOutdated = false
   peerPort = PEER_PORT
+  /** The settings in which it differs from the others, from its next start on. */
+  settings: Settings = {}
   /** Number of starts and ends of the process. What an earlier process reports does not count. */
   change = 0
 
@@ -128,7 +137,12 @@ export class ClusterNodes {
     const isPresent = () => node.change === change
     const config = loadConfig({
       table: allSettings(),
-      overrides: { ...settingsOf(node.id, node.peerPort), ...this.#seedOf(node), ...this.#settings },
+      overrides: {
+        ...settingsOf(node.id, node.peerPort),
+        ...this.#seedOf(node),
+        ...this.#settings,
+        ...node.settings,
+      },
     })
     const world = node.host.boot()
     const openThread = () => slowThread(world.clock, world.random.fork('thread'))

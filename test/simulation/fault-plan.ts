@@ -64,6 +64,10 @@ export const STORE_FAULTS = [
 ] as const
 export type StoreFaultKind = (typeof STORE_FAULTS)[number]
 
+/** The same holds for these; see `tiers/misconfigurations`. */
+export const MISCONFIGURATIONS = ['other settings', 'clock jump', 'start with a wrong clock'] as const
+export type Misconfiguration = (typeof MISCONFIGURATIONS)[number]
+
 export interface Fault {
   readonly kind:
     | (typeof KINDS)[number]
@@ -76,6 +80,7 @@ export interface Fault {
     | 'slow link'
     | MemberChange
     | StoreFaultKind
+    | Misconfiguration
     | 'long absence'
     | 'new address'
     | 'split'

@@ -101,6 +101,7 @@ export class SimulatedHost {
   readonly #simulation: Simulation
   readonly #random: Random
   #starts = 0
+  #clockErrorMs = 0
 
   constructor(simulation: Simulation, name: string) {
     this.#simulation = simulation
@@ -114,6 +115,7 @@ export class SimulatedHost {
   /** Returns the surroundings of a new process on this machine. */
   boot(options?: VirtualClockOptions): World {
     this.clock = new VirtualClock(this.#simulation.schedule, this.name, options)
+    this.clock.leap(this.#clockErrorMs)
     const network = this.#simulation.network.host(this.name, this.clock)
     const { clock } = this
     return {
@@ -126,6 +128,16 @@ export class SimulatedHost {
       host: idleProcessOn(this.name),
       openBucket: ({ prefix }) => this.#simulation.bucket.open({ clock, prefix, caller: this.name }),
     }
+  }
+
+  get clockErrorMs(): number {
+    return this.#clockErrorMs
+  }
+
+  /** Sets the machine's wall clock ahead of the true time, or behind it, also for later processes. */
+  setClockError(ms: number): void {
+    this.clock.leap(ms - this.#clockErrorMs)
+    this.#clockErrorMs = ms
   }
 
   /** Cuts the power. By default, a random choice of the data that is not synced survives. */

@@ -1,4 +1,5 @@
 /** Creates and reads the topics of a workload. */
+import { alterConfigs } from '../../src/client/admin/configs.ts'
 import type { FetchedRecord } from '../../src/client/fetched-records.ts'
 import type { KafkaClient } from '../../src/client/kafka-client.ts'
 import { Place, requireOffsets } from '../../src/client/offsets.ts'
@@ -25,6 +26,20 @@ export async function createTopic(
   const topic = { name, partitions, replicationFactor: -1, configs: new Map(Object.entries(configs)) }
   const { error } = (await createTopics(client, [topic]))[0]!
   if (error && error.error !== 'TOPIC_ALREADY_EXISTS') throw error
+}
+
+/** Sets some settings of a topic or a group. */
+export async function configure(
+  client: KafkaClient,
+  type: 'topic' | 'group',
+  name: string,
+  settings: Readonly<Record<string, unknown>>,
+): Promise<void> {
+  const changes = Object.entries(settings).map(
+    ([name, value]) => ({ operation: 'set', name, value: String(value) }) as const,
+  )
+  const error = await alterConfigs(client, { type, name }, changes)
+  if (error) throw error
 }
 
 /** Returns the committed records of a topic with `count` partitions. */

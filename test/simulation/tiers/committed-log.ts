@@ -24,9 +24,12 @@ export interface Reading {
   readonly to: number
   readonly records: readonly BatchRecord[]
   readonly isCommitted: boolean
+  /** The offset from which on a restore has lost the records. These replace no earlier ones. */
+  readonly horizon?: number
 }
 
-const textOf = ({ offset, timestamp, key, value }: BatchRecord) => `${offset} (${key}=${value}, ${timestamp})`
+export const textOf = ({ offset, timestamp, key, value }: BatchRecord) =>
+  `${offset} (${key}=${value}, ${timestamp})`
 
 export class CommittedLog {
   readonly name: string
@@ -78,6 +81,12 @@ export class CommittedLog {
     return this.batches.find(({ endOffset }) => endOffset > offset)
   }
 
+  /** Returns undefined if the log has no such record. */
+  outcomeOf(record: BatchRecord): CommittedBatch['outcome'] | undefined {
+    const batch = this.batchAt(record.offset)
+    return batch?.records.some(one => textOf(one) === textOf(record)) ? batch.outcome : undefined
+  }
+
   /** Returns the highest start that these limits allow at a time. −1 is no limit. */
   expiredBelow(retentionMs: number, retentionBytes: number, wallMs: number, start = 0): number {
     let bytes = this.batches.reduce((sum, batch) => sum + batch.bytes, 0)
@@ -91,7 +100,7 @@ export class CommittedLog {
   }
 
   /** Returns how a reading differs from this log, or undefined if it is right. */
-  findDifference({ from, to, records, isCommitted }: Reading): string | undefined {
+  findDifference({ from, to, records, isCommitted, horizon = Infinity }: Reading): string | undefined {
     if (to > (isCommitted ? this.stableOffset : this.endOffset)) return `${to - 1} is not decided yet`
     let next = 0
     for (const { records: all, outcome } of this.batches) {
@@ -99,7 +108,7 @@ export class CommittedLog {
       for (const record of all.filter(({ offset }) => offset >= from && offset < to)) {
         const found = records[next]
         if (found && textOf(found) === textOf(record)) next++
-        else if (!this.#mayBeCompacted(record, outcome))
+        else if (!this.#mayBeCompacted(record, outcome, horizon))
           return `${textOf(record)} is expected, and not ${found ? textOf(found) : `the end at ${to}`}`
       }
     }
@@ -118,9 +127,13 @@ export class CommittedLog {
     return undefined
   }
 
-  #mayBeCompacted(record: BatchRecord, outcome: CommittedBatch['outcome']): boolean {
+  #mayBeCompacted(record: BatchRecord, outcome: CommittedBatch['outcome'], horizon: number): boolean {
     if (!this.isCompacted) return false
-    return outcome === 'aborted' || record.value === null || this.#successorOf(record) !== undefined
+    return (
+      outcome === 'aborted' ||
+      record.value === null ||
+      (this.#successorOf(record)?.offset ?? Infinity) < horizon
+    )
   }
 
   /** Returns the next committed record with the same key, from an offset on. */

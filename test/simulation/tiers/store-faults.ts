@@ -37,6 +37,11 @@ export function isStoreFault(kind: Fault['kind']): kind is StoreFaultKind {
   return STORE_FAULTS.some(one => one === kind)
 }
 
+/** Returns whether a fault skips hours or days, which it does after its `forMs`. */
+export function skipsTime({ kind }: Fault): boolean {
+  return kind in SKIPPED_MS
+}
+
 export function planAllFaults(random: Random, mayLoseDisk: boolean, brokers: number): Fault[] {
   const planned = planFaults(random, mayLoseDisk, brokers).filter(({ kind }) => !LEFT_OUT.test(kind))
   const ofMachines =
@@ -101,7 +106,7 @@ export class StoreFaults {
 
   /** Stops a broker whose request is on its way. */
   #strike(fault: Fault, caller: string): void {
-    const node = this.#nodes.all.find(({ host }) => host.name === caller)!
+    const node = this.#nodes.machines.find(({ host }) => host.name === caller)!
     this.#present.delete(fault)
     this.#clock.soon(() => {
       if (fault.kind === 'power cut in a round') this.#nodes.stop([node], false, fault.forMs)

@@ -1,27 +1,39 @@
 /**
- * One run of one or three brokers with tiered topics, while machines, the network and the bucket fail. The
- * seed determines everything.
+ * One run in which the features meet: topics that are tiered, compacted, transactional and consumed as queues
+ * at once. Machines, the network and the bucket fail, brokers have wrong settings or clocks, and members come
+ * and go. The seed determines everything.
  *
- *     start ─► faults ─► quiet: every record can be read
+ *     start ─► faults ─► quiet: every record can be read, and the groups have got it
  *                    ─► late requests arrive, and each topic gets one more record
  *                    ─► days pass: the bucket has only what is named, and the disks have only a tail
- *                    ─► in some runs, all disks are lost, and the bucket of an earlier moment is restored
+ *                    ─► all disks are lost, and an earlier moment is restored while clients connect
  */
 import { pause, type Timer } from '../../../src/base/clock.ts'
+import { WORKER_SETTINGS } from '../../workloads/workers/workload.ts'
 import { ClusterClients } from '../cluster-clients.ts'
 import { type Breakdown, ClusterNodes, nameOf } from '../cluster-nodes.ts'
 import { type RunOptions, ViolationError } from '../cluster-run.ts'
-import { FAULTS_MS, type Fault, FOUNDERS } from '../fault-plan.ts'
+import { FAULTS_MS, type Fault, FOUNDERS, isMemberChange } from '../fault-plan.ts'
+import { MemberChanges } from '../member-changes.ts'
 import { ReplicaWatch } from '../replica-watch.ts'
 import { findUnready } from '../rollout.ts'
 import { Simulation } from '../simulation.ts'
 import { BucketWatch } from './bucket-watch.ts'
-import { Restorer } from './restorer.ts'
+import {
+  AGREED_SETTINGS,
+  isMisconfiguration,
+  Misconfigurations,
+  withMisconfigurations,
+} from './misconfigurations.ts'
+import { RESTORE_KINDS, Restorer, SNAPSHOT_INTERVAL_MS } from './restorer.ts'
 import { DAY_MS, HOUR_MS, isStoreFault, planAllFaults, StoreFaults } from './store-faults.ts'
+import { SUBSCRIBED, Subscribers } from './subscribers.ts'
 import { TIER_SETTINGS } from './tiered-topics.ts'
 import { Witness } from './witness.ts'
 import { TierWorkload, TOPICS } from './workload.ts'
 
+/** With four brokers, the members change. */
+const BROKERS = [1, 1, 3, 3, 3, 4]
 const START_MS = 20_000
 const RUN_MS_MAX = 300_000
 const SETTLE_MS = 30_000
@@ -31,6 +43,13 @@ const DAY_WORK_MS = 2_000
 
 const SETTINGS = {
   ...TIER_SETTINGS,
+  ...AGREED_SETTINGS,
+  ...WORKER_SETTINGS,
+  'share.coordinator.state.topic.num.partitions': 1,
+  'offsets.topic.num.partitions': 1,
+  'loggerhead.remote.snapshot.interval.ms': SNAPSHOT_INTERVAL_MS,
+  'loggerhead.balance.delay.ms': 300,
+  'loggerhead.balance.rebuild.ms': 1_000,
   'loggerhead.journal.bytes': 1 << 20,
   'loggerhead.kv.listeners': '',
   'loggerhead.schemas.listeners': '',
@@ -52,8 +71,11 @@ export class TierRun {
   readonly faults: readonly Fault[]
   readonly workload: TierWorkload
   readonly bucket: BucketWatch
-  /** Undefined if the run has no restore. */
-  readonly restorer: Restorer | undefined
+  readonly restorer: Restorer
+  readonly #subscribers: Subscribers
+  /** Undefined if there are only the founders. */
+  readonly #members: MemberChanges | undefined
+  readonly #misconfigurations: Misconfigurations
   readonly #nodes: ClusterNodes
   readonly #clients: ClusterClients
   readonly #replicas: ReplicaWatch
@@ -67,12 +89,14 @@ export class TierRun {
     this.simulation = new Simulation(seed)
     const { random } = this.simulation
     const fail = (text: string) => this.#fail(text)
-    const brokers = random.fork('brokers').below(3) === 0 ? 1 : FOUNDERS.length
+    const brokers = BROKERS[random.fork('brokers').below(BROKERS.length)]!
+    const isLarge = brokers > FOUNDERS.length
     this.#clients = new ClusterClients(this.simulation, brokers, fail)
     this.#clients.moved.clear()
     for (const topic of ['kept', 'trimmed', 'compacted', 'switched']) this.#clients.moved.set(topic, 1)
-    this.faults =
-      options.faults ?? planAllFaults(random.fork('faults'), !this.#clients.movesPartitions, brokers)
+    const { movesPartitions } = this.#clients
+    const planned = planAllFaults(random.fork('faults'), isLarge || !movesPartitions, brokers)
+    this.faults = options.faults ?? withMisconfigurations(random.fork('views'), planned, brokers)
     // With a short delay, sweeps meet readers and deposed leaders.
     this.#deleteDelayMs = [1, 500, 2_000, HOUR_MS][random.fork('delay').below(4)]!
     const settings = {
@@ -93,13 +117,40 @@ export class TierRun {
       end: this.#clients.end.bind(this.#clients),
     }
     this.workload = new TierWorkload(stage, this.#witness, fail)
-    if (random.fork('restore').below(2) === 0) this.restorer = new Restorer(this.simulation.bucket)
+    const forGroups = { ...stage, random: random.fork('subscribers') }
+    this.#subscribers = new Subscribers(forGroups, this.#witness, this.workload.errors, fail)
+    this.#misconfigurations = new Misconfigurations(this.simulation, this.#nodes)
+    if (isLarge)
+      this.#members = new MemberChanges(this.simulation, this.#nodes, this.#clients, this.faults, fail)
+    // A copy must have every partition, and the snapshot of a follower's disk is of no one moment.
+    const kinds =
+      brokers === 1 ? RESTORE_KINDS : ([isLarge || movesPartitions ? 'bucket' : 'backup'] as const)
+    const scene = {
+      ...stage,
+      simulation: this.simulation,
+      nodes: this.#nodes,
+      random: random.fork('restore'),
+    }
+    const until = this.#until.bind(this)
+    this.restorer = new Restorer(
+      kinds[scene.random.below(kinds.length)]!,
+      { ...scene, until, fail },
+      this.#witness,
+    )
     this.#violated.promise.catch(() => {})
   }
 
   get counts() {
-    const { workload, bucket } = this
-    return { tiers: { ...bucket.counts, ...workload.consumers.counts, ...workload.counts } }
+    const { workload, bucket, restorer } = this
+    return {
+      tiers: {
+        ...bucket.counts,
+        ...workload.consumers.counts,
+        ...workload.counts,
+        ...this.#subscribers.counts,
+      },
+      [`restore from a ${restorer.kind}`]: restorer.counts,
+    }
   }
 
   /** Plays the whole run. Rejects with `ViolationError` if a rule was broken. */
@@ -122,48 +173,82 @@ export class TierRun {
   }
 
   async #story(): Promise<void> {
-    const { workload } = this
+    const { workload, restorer } = this
     for (const node of this.#nodes.all) this.#nodes.start(node)
     await this.#until(START_MS, () => this.#replicas.findLeaderless())
     this.#keepWatching()
+    await this.#finish('configuring', this.#subscribers.configure(), this.#subscribers)
     await this.#finish('creating topics', workload.createTopics())
-    void workload.run()
-    const keptAt = this.simulation.random.fork('moment').below(FAULTS_MS)
-    this.#nodes.clock.after(keptAt, () => this.restorer?.keep(), 'moment')
-    const moves = this.#nodes.all.length > 1 ? this.#clients.move() : undefined
-    await this.#disturb()
-    this.simulation.note('the last fault has ended')
-    await this.#until(SETTLE_MS, () => this.#replicas.findLeaderless())
-    await this.#pause(1_000)
-    workload.stop()
-    this.#clients.stop()
-    await this.#finish('moving partitions', moves)
-    this.#clients.endAll()
-    await this.#until(SETTLE_MS, () => this.#witness.findOpenTransaction())
+    await this.#pause(2 * SNAPSHOT_INTERVAL_MS) // so that each kept bucket has the settings of the queue
+    await this.#work()
     await this.#finish('creating topics', workload.createTopics())
     await this.#finish('reading', workload.readAll())
+    await this.#drain()
     await this.#skip(HOUR_MS)
+    this.#misconfigurations.correctSettings()
+    await this.#until(START_MS, () => this.#nodes.all.map(findUnready).find(Boolean))
     await this.#finish('writing', workload.writeOnce())
+    await restorer.saveAtRest()
     for (let day = 0; day < QUIET_DAYS && (day === 0 || (await this.#findRemains())); day++)
       await this.#skip(DAY_MS)
     await this.#until(SETTLE_MS, () => this.#findRemains())
     await this.#finish('reading', workload.readAll())
+    await this.#drain()
+    await this.#restore()
     if (workload.errors.length > 0) this.#fail(workload.errors.join('\n'))
-    if (this.restorer) await this.#restore(this.restorer)
   }
 
-  async #restore(restorer: Restorer): Promise<void> {
-    this.simulation.note('all disks are lost')
+  /** Lets the clients work during the faults. Resolves when the cluster is quiet. */
+  async #work(): Promise<void> {
+    const running = this.workload.run()
+    this.#subscribers.start()
+    const saving = this.restorer.save()
+    const moves = this.#nodes.machines.length > 1 ? this.#clients.move() : undefined
+    await this.#disturb()
+    this.simulation.note('the last fault has ended')
+    await this.#until(SETTLE_MS, () => this.#replicas.findLeaderless())
+    await this.#finish('saving', saving, this.restorer)
+    await this.#pause(1_000)
+    this.workload.stop()
+    this.#clients.stop()
+    await this.#finish('moving partitions', moves)
+    await this.#finish('the work of the clients', running)
+    await this.#until(SETTLE_MS, () => this.#witness.findOpenTransaction())
+  }
+
+  async #drain(): Promise<void> {
+    await this.#finish('the work of the groups', this.#subscribers.drain(), this.#subscribers)
+    this.#subscribers.pin(this.#nodes.clock.mono())
+  }
+
+  /** Clients may connect before the operator has finished, and must still miss nothing. */
+  async #restore(): Promise<void> {
+    const { workload, restorer } = this
+    const random = this.simulation.random.fork('order')
+    this.simulation.note(`all disks are lost, and a ${restorer.kind} is restored`)
     this.#watching?.cancel()
+    this.#nodes.onStarted = () => {}
     this.#clients.endAll()
-    const partitions = this.#witness.all
-    this.#nodes.stop(this.#nodes.all, true, 200)
-    for (const { host } of this.#nodes.all) host.loseDisk()
-    await this.#pause(100) // for the requests that are on their way
-    restorer.rewind()
-    await this.#until(START_MS, () => this.#nodes.all.map(findUnready).find(Boolean))
-    const fault = await restorer.restore(await this.#clients.connect('restorer'), partitions)
-    if (fault) this.#fail(fault)
+    this.#subscribers.rewind(restorer.stateTimes.toMs)
+    this.#subscribers.pin(restorer.stateTimes.fromMs)
+    if (random.below(2) === 0) this.#subscribers.start()
+    const writing = random.below(2) === 0 ? workload.writeNewKeys(SUBSCRIBED) : undefined
+    await restorer.replaceCluster()
+    await this.#pause(random.below(DAY_WORK_MS))
+    const restoring = restorer.restore().catch(async error => {
+      if (!/has members.*run this command again/.test(error.message)) throw error
+      await this.#subscribers.stop()
+      await restorer.restore()
+    })
+    await this.#finish('the restore', restoring)
+    await this.#finish('writing', Promise.all([writing, workload.writeNewKeys(SUBSCRIBED)]))
+    await this.#finish('reading', restorer.check())
+    await this.#drain()
+    // The new cluster now uploads, compacts and sweeps what it has taken over.
+    await this.#pause(DAY_WORK_MS)
+    await this.#skip(DAY_MS)
+    await this.#finish('reading', restorer.check())
+    await this.#until(0, () => workload.findLostKey())
   }
 
   async #disturb(): Promise<void> {
@@ -176,11 +261,14 @@ export class TierRun {
     for (const fault of this.faults) {
       await pauseUntil(fault.at)
       if (isStoreFault(fault.kind)) this.#store.cause(fault)
+      else if (isMemberChange(fault.kind)) this.#members!.begin(fault.kind, fault)
+      else if (isMisconfiguration(fault.kind)) this.#misconfigurations.cause(fault)
       else this.#nodes.cause(fault.kind as Breakdown, fault)
       end = Math.max(end, fault.at + fault.forMs * 2)
     }
     await pauseUntil(end + Witness.INTERVAL_MS)
     await this.#nodes.mistake
+    await this.#until(2 * SETTLE_MS, () => this.#members?.findUnfinished())
   }
 
   async #skip(ms: number): Promise<void> {
@@ -191,14 +279,14 @@ export class TierRun {
 
   /** Returns what should have left a disk or the bucket by now, or undefined if there is nothing. */
   async #findRemains(): Promise<string | undefined> {
-    const brokers = this.#nodes.all.map(({ broker }) => broker)
-    for (const [index, broker] of brokers.entries()) {
-      if (!broker) return `${nameOf(index + 1)} has not started`
+    const { all } = this.#nodes
+    for (const { id, broker } of all) {
+      if (!broker) return `${nameOf(id)} has not started`
       for (const { log, tier, topic } of broker.context.cluster.partitions)
         if (topic in TOPICS && tier && log.sizeBytes > 0)
-          return `${nameOf(index + 1)} still has ${log.sizeBytes} bytes of ${log.folder}`
+          return `${nameOf(id)} still has ${log.sizeBytes} bytes of ${log.folder}`
     }
-    return this.bucket.findRemains(brokers[0]!.context.cluster.metadata, this.#deleteDelayMs)
+    return this.bucket.findRemains(all[0]!.broker!.context.cluster.metadata, this.#deleteDelayMs)
   }
 
   #keepWatching(): void {
@@ -208,8 +296,12 @@ export class TierRun {
   }
 
   /** Waits for work that must succeed now that the faults are over. */
-  async #finish(what: string, work: Promise<void> | undefined): Promise<void> {
-    const late = () => this.#fail(`${what} has not ended after ${SETTLE_MS} ms: ${this.workload.lastError}`)
+  async #finish(
+    what: string,
+    work: Promise<unknown> | undefined,
+    by: { lastError: string } = this.workload,
+  ): Promise<void> {
+    const late = () => this.#fail(`${what} has not ended after ${SETTLE_MS} ms: ${by.lastError}`)
     const timer = this.#nodes.clock.after(SETTLE_MS, late, 'deadline')
     await work
     timer.cancel()

@@ -51,8 +51,8 @@ export class Witness {
   readonly clock: Clock
   /** The names of the topics that it watches. */
   readonly topics: readonly string[]
-  /** The shortest delay with which a broker has started. */
-  deleteDelayMs = Infinity
+  /** The longest delay with which a broker has started. */
+  deleteDelayMs = 0
   /** The last process of each node. One that stops still works for a while. */
   readonly #brokers = new Map<number, Cluster>()
   readonly #fail: (text: string) => void
@@ -74,6 +74,11 @@ export class Witness {
     return this.#partitions.get(`${topicId} ${index}`)
   }
 
+  /** Returns the partition of the first topic that has had this name. */
+  first(topic: string): Witnessed {
+    return this.all.find(one => one.topic === topic)!
+  }
+
   findOpenTransaction(): string | undefined {
     const open = this.all.find(({ log }) => log.stableOffset < log.endOffset)
     return open && `${open.log.name} has an open transaction`
@@ -81,7 +86,7 @@ export class Witness {
 
   /** Begins to watch a broker that has started. */
   attach({ context: { cluster, config } }: Broker): void {
-    this.deleteDelayMs = Math.min(this.deleteDelayMs, config.value('loggerhead.remote.delete.delay.ms'))
+    this.deleteDelayMs = Math.max(this.deleteDelayMs, config.value('loggerhead.remote.delete.delay.ms'))
     this.#brokers.set(cluster.nodeId, cluster)
     for (const partition of cluster.partitions) this.#watch(partition)
     this.#notePurges(cluster)
@@ -120,7 +125,8 @@ export class Witness {
     }
     for (const [, { log, tier, leaderEpoch }, seen] of this.#replicas()) {
       const { retentionMs: ms, retentionBytes: bytes } = log.settings
-      seen.limits.set(`${ms} ${bytes}`, { ms, bytes, looks: 0 })
+      // The other topics inherit their retention, and what one broker makes of it allows nothing.
+      if (seen.topic === 'trimmed') seen.limits.set(`${ms} ${bytes}`, { ms, bytes, looks: 0 })
       seen.highestEpoch = Math.max(seen.highestEpoch, leaderEpoch)
       seen.localStart = Math.max(seen.localStart, log.startOffset)
       // Without tiering, the local start is the start. It remains so when tiering is switched on again.

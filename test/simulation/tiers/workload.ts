@@ -3,21 +3,19 @@
  * deletes records, changes retention, switches tiering off and on, and replaces a topic.
  */
 import { pause } from '../../../src/base/clock.ts'
-import { alterConfigs } from '../../../src/client/admin/configs.ts'
 import type { KafkaClient } from '../../../src/client/kafka-client.ts'
 import { Producer } from '../../../src/client/producer.ts'
 import { deleteTopics, trimPartitions } from '../../../src/client/topics.ts'
 import { TransactionalClient } from '../../support/transactional-client.ts'
 import { Actors } from '../../workloads/actors.ts'
 import type { Stage } from '../../workloads/stage.ts'
-import { atPace, createTopic } from '../../workloads/topics.ts'
+import { atPace, configure, createTopic, readAll } from '../../workloads/topics.ts'
 import { Consumers } from './consumers.ts'
 import type { Witness } from './witness.ts'
 
 const TIERED = {
   'remote.storage.enable': 'true',
   'remote.log.delete.on.disable': 'true',
-  'retention.ms': '-1',
   'local.retention.ms': '300',
   'segment.ms': '600',
 }
@@ -30,7 +28,7 @@ const COMPACTED = {
 /** The settings of the topics. Each has one partition. */
 export const TOPICS: Readonly<Record<string, Record<string, string>>> = {
   kept: TIERED,
-  trimmed: TIERED,
+  trimmed: { ...TIERED, 'cleanup.policy': 'delete', 'retention.ms': '-1', 'retention.bytes': '-1' },
   compacted: { ...TIERED, ...COMPACTED },
   switched: { ...TIERED, 'remote.storage.enable': 'false' },
   recreated: TIERED,
@@ -46,6 +44,7 @@ export class TierWorkload {
   readonly errors: string[] = []
   readonly #stage: Stage
   readonly #witness: Witness
+  readonly #newKeys: { topic: string; key: Buffer }[] = []
   #actors: Actors
   #values = 0
 
@@ -101,6 +100,28 @@ export class TierWorkload {
     })
   }
 
+  /** Writes a record to each of these topics that replaces no other. */
+  async writeNewKeys(topics: readonly string[]): Promise<void> {
+    for (const topic of topics) {
+      await this.#actors.insist('new writer', async client => {
+        await client.requireTopic(topic)
+        const producer = new Producer(client, {})
+        const key = Buffer.from(`unique ${++this.#values}`)
+        await producer.send(topic, { key, value: key, headers: [], timestamp: client.clock.wall() })
+        await producer.flush()
+        this.#newKeys.push({ topic, key })
+      })
+    }
+  }
+
+  /** Returns a record of `writeNewKeys` that its topic lacks, or undefined if all are there. */
+  async findLostKey(): Promise<string | undefined> {
+    const client = await this.#stage.connect('reader of new keys')
+    for (const { topic, key } of this.#newKeys)
+      if (!(await readAll(client, topic, 1)).some(one => one.key?.equals(key))) return `${topic} lacks ${key}`
+    return undefined
+  }
+
   /** Reads all topics from their start to their end, at both isolation levels. */
   async readAll(): Promise<void> {
     for (const topic of this.#witness.topics) {
@@ -126,8 +147,10 @@ export class TierWorkload {
     return choices[this.#stage.random.below(choices.length)]!
   }
 
+  /** Some keys occur only once, so that compaction cannot excuse the loss of their records. */
   #nextKey(): Buffer {
-    return Buffer.from(`key ${this.#stage.random.below(KEYS)}`)
+    const drawn = this.#stage.random.below(KEYS + 2)
+    return Buffer.from(drawn < KEYS ? `key ${drawn}` : `unique ${++this.#values}`)
   }
 
   #nextValue(): Buffer {
@@ -187,7 +210,7 @@ export class TierWorkload {
   }
 
   async #changeRetention(client: KafkaClient): Promise<void> {
-    await configure(client, 'trimmed', {
+    await configure(client, 'topic', 'trimmed', {
       'retention.ms': this.#anyOf(['-1', '-1', '1500', '4000']),
       'retention.bytes': this.#anyOf(['-1', '-1', '5000']),
     })
@@ -195,7 +218,9 @@ export class TierWorkload {
   }
 
   async #switch(client: KafkaClient): Promise<void> {
-    await configure(client, 'switched', { 'remote.storage.enable': this.#anyOf(['true', 'true', 'false']) })
+    await configure(client, 'topic', 'switched', {
+      'remote.storage.enable': this.#anyOf(['true', 'true', 'false']),
+    })
     this.counts.switches++
   }
 
@@ -206,10 +231,4 @@ export class TierWorkload {
     if (!deleted!.error) this.counts.deletedTopics++
     await this.#create(client, 'recreated')
   }
-}
-
-async function configure(client: KafkaClient, name: string, configs: Record<string, string>): Promise<void> {
-  const changes = Object.entries(configs).map(([name, value]) => ({ name, value, operation: 'set' as const }))
-  const error = await alterConfigs(client, { type: 'topic', name }, changes)
-  if (error) throw error
 }

@@ -7,7 +7,6 @@
  * go. They accept, release and reject records, renew locks and let them expire. One of them is a
  * `ShareConsumer`. An observer asks for the start offsets. The dead-letter topic may appear late.
  */
-import { alterConfigs } from '../../../src/client/admin/configs.ts'
 import { errorOf } from '../../../src/client/error-response.ts'
 import type { KafkaClient } from '../../../src/client/kafka-client.ts'
 import { Place, requireOffsets } from '../../../src/client/offsets.ts'
@@ -20,7 +19,7 @@ import { newUuid } from '../../../src/protocol/uuid.ts'
 import { TransactionalClient } from '../../support/transactional-client.ts'
 import { Actors } from '../actors.ts'
 import type { Stage } from '../stage.ts'
-import { createTopic, partitionsOf, readAll } from '../topics.ts'
+import { configure, createTopic, partitionsOf, readAll } from '../topics.ts'
 import { type Delivery, emptyHistory, type WorkerHistory } from './history.ts'
 import { type Crew, LOCK_MS, Session } from './session.ts'
 
@@ -148,11 +147,7 @@ export class WorkerWorkload implements Crew {
       'share.record.lock.duration.ms': LOCK_MS,
       'share.session.timeout.ms': 2_000,
     }
-    const changes = Object.entries(settings).map(
-      ([name, value]) => ({ operation: 'set', name, value: String(value) }) as const,
-    )
-    const error = await alterConfigs(client, { type: 'group', name: this.group }, changes)
-    if (error) throw error
+    await configure(client, 'group', this.group, settings)
   }
 
   async #createLetterTopic(): Promise<void> {
