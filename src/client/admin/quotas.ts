@@ -46,7 +46,9 @@ export async function findQuotas(
   requireSuccess(answer.errorCode, answer.errorMessage)
   return (answer.entries ?? []).map(({ entity, values }) => ({
     entity: entity.map(({ entityType, entityName }) => ({ type: entityType, name: entityName })),
-    values: new Map(values.map(({ key, value }) => [key, value])),
+    values: new Map(
+      values.toSorted((a, b) => (a.key < b.key ? -1 : 1)).map(({ key, value }) => [key, value]),
+    ),
   }))
 }
 
