@@ -94,7 +94,8 @@ test('without a majority, a snapshot has an unknown outcome, and the list still 
       await createVolume(cluster, 'db')
       const leader = cluster.leadersOf('__volume.db', 1)[0]!
       const call = callerOf(scene, {}, leader)
-      for (const nodeId of cluster.nodes) if (nodeId !== leader) cluster.hosts.get(nodeId)!.kill()
+      // The leader would notice killed followers at once, and refuse the command.
+      for (const nodeId of cluster.nodes) if (nodeId !== leader) cluster.hosts.get(nodeId)!.clock.pause()
       expect((await call('POST /volumes/db/snapshot', { name: 'a' })).error).toBe('OUTCOME_UNKNOWN')
       const start = cluster.simulation.schedule.now
       expect((await call('GET /volumes')).rows).toEqual([{ name: 'db', problem: expect.any(String) }])
