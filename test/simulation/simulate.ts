@@ -15,7 +15,7 @@
  *     npm run simulate -- --only objects          the same with clients of S3
  *     npm run simulate -- --only volumes          the same with two machines that compete for a volume, over NBD
  *     npm run simulate -- --only files            the same with three machines that share a file system, over NFS
- *     npm run simulate -- --only tiers            one or three brokers with tiered topics, and a bucket that fails
+ *     npm run simulate -- --only tiers            tiering, compaction, transactions, queues and a restore, all at once
  *     npm run simulate -- --no-shrink             does not look for fewer faults with which a run fails
  */
 import { readFileSync, writeFileSync } from 'node:fs'

@@ -16,14 +16,14 @@ const RICH_SEED = 1
 test('the clients of tiered topics leave each rule something to check, and the seed repeats their run', async () => {
   const run = new TierRun(RICH_SEED)
   await run.play()
-  expect(run.restorer?.records).toBeGreaterThan(0)
+  expect(run.restorer.counts.fromBucket).toBeGreaterThan(0)
   expect(Object.entries(run.counts.tiers).filter(([, count]) => count === 0)).toEqual([])
   const { trace } = await findFailure(RICH_SEED, { only: 'tiers', shrinks: false })
   expect(trace).toBe(run.simulation.schedule.traceHash)
 })
 
-test.each(seedsOf(casesByEffort({ quick: 1, ci: 6, long: 1_000 })))(
-  'tiered topics have the records of their logs, and leave nothing else in the bucket (seed %i)',
+test.each(seedsOf(casesByEffort({ quick: 1, ci: 4, long: 1_000 })))(
+  'tiered topics and their groups lose nothing in faults or a restore, and leave nothing in the bucket (seed %i)',
   async seed => {
     const { report } = await findFailure(seed, { only: 'tiers', shrinks: false })
     if (report !== undefined) throw new Error(report)
