@@ -17,9 +17,13 @@ const committed = (scene: TierScene) => scene.consume('orders', 0, 0, { isolatio
 async function openProducer({ cluster: { client } }: TierScene, transactionalId: string) {
   await client.requireTopic('orders')
   const producer = await TransactionalProducer.open(client, { transactionalId, timeoutMs: 600_000 })
-  const write = async (text: string) => {
-    const value = Buffer.from(text)
-    await producer.send('orders', { key: value, value, headers: [], timestamp: client.clock.wall() })
+  const write = async (text: string, value: Buffer | null = Buffer.from(text)) => {
+    await producer.send('orders', {
+      key: Buffer.from(text),
+      value,
+      headers: [],
+      timestamp: client.clock.wall(),
+    })
     await producer.flush()
   }
   return { write, commit: () => producer.commit(), abort: () => producer.abort() }
@@ -83,4 +87,17 @@ test('transactions whose markers the bucket lacks end as they did in the origina
       { outcome: 'the bucket ends at offset 2' },
     ])
     expect(await committed(scene)).toEqual(['committed'])
+  }))
+
+test('a tombstone that compaction has stamped in the bucket is still the one of the backup', () =>
+  play(async scene => {
+    await scene.createTopic('orders', { 'cleanup.policy': 'compact' })
+    const original = await openProducer(scene, 'shop')
+    await original.write('deleted', null)
+    const backup = await backUp(scene)
+    await original.commit()
+    await scene.untilRemote('orders')
+    await scene.cluster.pause(5_000)
+    await startOn(scene, backup)
+    expect(await adoptBucket(scene.cluster.client)).toMatchObject([{ outcome: expect.any(String) }])
   }))

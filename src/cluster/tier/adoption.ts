@@ -327,9 +327,12 @@ async function hasBatch(archive: Archive, manifest: Manifest, head: Buffer, log:
   const bytes = await archive.store.get(archive.prefix + pieceName(piece), { position, length })
   const at = [...batch.batchPositions(bytes)].find(at => batch.lastOffsetOf(bytes, at) === offset)
   if (at !== undefined && head.equals(bytes.subarray(at, at + head.length))) return true
-  const isSmaller = at === undefined || batch.recordCountOf(bytes, at) < batch.recordCountOf(head, 0)
+  const isRewritten =
+    at === undefined ||
+    batch.recordCountOf(bytes, at) < batch.recordCountOf(head, 0) ||
+    (batch.hasDeleteHorizon(bytes, at) && batch.maxTimestampOf(bytes, at) === batch.maxTimestampOf(head, 0))
   const epoch = manifest.epochs.findLast(({ startOffset }) => startOffset <= offset)?.epoch
-  return log.settings.isCompacted && isSmaller && epoch === batch.leaderEpochOf(head, 0)
+  return log.settings.isCompacted && isRewritten && epoch === batch.leaderEpochOf(head, 0)
 }
 
 function rangeText(from: number, to: number): string {
