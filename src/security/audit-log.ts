@@ -16,7 +16,7 @@ export interface AuditEntry {
   readonly action: string
   readonly target: string
   readonly detail?: string | undefined
-  /** Whether a whole topic, group or bucket is gone. Scripts delete many at once, so they get more lines. */
+  /** Whether it can empty a whole topic, group or bucket. Scripts do many at once, so they get more lines. */
   readonly isWhole?: boolean
 }
 
@@ -40,14 +40,14 @@ const CLIENTS_MAX = 32
 const TEXT_LENGTH_MAX = 500
 
 export class AuditLog {
-  readonly #logger: Logger
+  readonly #logger: Pick<Logger, 'info'>
   readonly #clock: Clock
   /** By action and client. */
   readonly #tallies = new Map<string, Map<string, Tally>>()
   #timer: Timer | undefined
   #isClosed = false
 
-  constructor(logger: Logger, clock: Clock) {
+  constructor(logger: Pick<Logger, 'info'>, clock: Clock) {
     this.#logger = logger
     this.#clock = clock
   }

@@ -5,12 +5,16 @@
  */
 
 import { expect, test } from 'vitest'
+import { createLogger } from '../../src/base/json-logger.ts'
 import { type LogFields, silentLogger } from '../../src/base/logger.ts'
 import { handlers } from '../../src/broker/handlers/index.ts'
 import { isAudited } from '../../src/broker/requests/audited-requests.ts'
 import { alterConfigs } from '../../src/client/admin/configs.ts'
 import { commitOffsets, deleteOffsets } from '../../src/client/group-offsets.ts'
 import { deleteTopics, trimPartitions } from '../../src/client/topics.ts'
+import { ConfigResource } from '../../src/cluster/metadata/metadata.ts'
+import { AlterConfigs } from '../../src/protocol/messages/alter-configs.ts'
+import { IncrementalAlterConfigs } from '../../src/protocol/messages/incremental-alter-configs.ts'
 import { CONSOLE_PORT, ConsoleScene } from '../support/console-scene.ts'
 import { createFileSystem, exportListeners, NFS_PORT } from '../support/export-scene.ts'
 import { NfsClient } from '../support/nfs-client.ts'
@@ -61,6 +65,36 @@ test('requests of Kafka are logged once with their user, unless they are refused
     logger,
     settings: { 'offsets.topic.num.partitions': 1 },
   })
+})
+
+test('a client hides nothing by raising the log level, by a long value, or by changing many topics', async () => {
+  const lines: string[] = []
+  const write = (line: string) => {
+    const { event, target, detail } = JSON.parse(line)
+    if (event === 'audit') lines.push(`${target}: ${detail}`)
+  }
+  const logger = createLogger({ level: 'info', pretty: false, write })
+  const story = async (scene: ConsoleScene) => {
+    const { client } = scene.cluster
+    const set = (resourceType: number, resourceName: string, values: Record<string, string>) => {
+      const configs = Object.entries(values).map(([name, value]) => ({ name, value, configOperation: 0 }))
+      const resources = [{ resourceType, resourceName, configs }]
+      return client.ask(IncrementalAlterConfigs, { resources, validateOnly: false })
+    }
+    await scene.createTopic('t')
+    await set(ConfigResource.BROKER_LOGGER, '1', { root: 'ERROR' })
+    for (let i = 0; i < 120; i++) await set(ConfigResource.TOPIC, 't', { 'retention.bytes': `${i}` })
+    await set(ConfigResource.TOPIC, 't', { 'cleanup.policy': 'delete'.padEnd(600), 'retention.ms': '1' })
+    const resources = [{ resourceType: ConfigResource.TOPIC, resourceName: 't', configs: [] }]
+    await client.ask(AlterConfigs, { resources, validateOnly: false })
+    expect([lines[0], ...lines.slice(-2), logger.level]).toEqual([
+      'loggers of broker 1: set root=ERROR',
+      'topic t: set retention.ms=1',
+      'topic t: delete all other settings',
+      'error',
+    ])
+  }
+  await ConsoleScene.play(story, { brokers: 1, users: {}, logger })
 })
 
 test('the deletion of objects, keys, schemas and files is logged', async () => {

@@ -23,9 +23,11 @@ const AUDITED: { [Name in keyof typeof apis]?: Describe<(typeof apis)[Name]> } =
       .filter(isDone)
       .map(({ name, topicId }) => ({ target: name ?? '', detail: `id ${topicId}`, isWhole: true })),
   DeleteRecords: (_, { topics }) =>
-    topics.flatMap(({ name, partitions }) =>
-      ofParts(name, partitions, one => `partition ${one.partitionIndex} begins at ${one.lowWatermark}`),
-    ),
+    topics
+      .flatMap(({ name, partitions }) =>
+        ofParts(name, partitions, one => `partition ${one.partitionIndex} begins at ${one.lowWatermark}`),
+      )
+      .map(effect => ({ ...effect, isWhole: true })),
   DeleteGroups: (_, { results }) =>
     results.filter(isDone).map(one => ({ target: one.groupId, isWhole: true })),
   OffsetDelete: ({ groupId }, { topics }) =>
@@ -40,7 +42,7 @@ const AUDITED: { [Name in keyof typeof apis]?: Describe<(typeof apis)[Name]> } =
   DeleteShareGroupState: ofShareStates,
   InitializeShareGroupState: ofShareStates,
   WriteShareGroupState: ofShareStates,
-  AlterConfigs: ofSettings,
+  AlterConfigs: (request, response) => ofSettings(request, response, ['delete all other settings']),
   IncrementalAlterConfigs: ofSettings,
   AlterPartitionReassignments: (_, { responses }) =>
     responses.flatMap(({ name, partitions }) =>
@@ -98,26 +100,29 @@ function ofShareStates(
 const RESOURCES: Readonly<Record<number, string>> = {
   [ConfigResource.TOPIC]: 'topic',
   [ConfigResource.BROKER]: 'broker',
+  [ConfigResource.BROKER_LOGGER]: 'loggers of broker',
   [ConfigResource.GROUP]: 'group',
 }
 /** The operations of IncrementalAlterConfigs, by their codes. */
 const OPERATIONS = ['set', 'delete', 'append', 'subtract']
 
+/** Each change has its own line, so that a long value cannot push the next one out of the log. */
 function ofSettings(
   { resources }: RequestOf<typeof apis.AlterConfigs> | RequestOf<typeof apis.IncrementalAlterConfigs>,
   { responses }: ResponseOf<typeof apis.AlterConfigs>,
+  implied: readonly string[] = [],
 ): Effect[] {
   const targetOf = (one: { resourceType: number; resourceName: string }) =>
     `${RESOURCES[one.resourceType]} ${one.resourceName || 'defaults'}`
   const done = new Set(responses.filter(one => isDone(one) && one.resourceType in RESOURCES).map(targetOf))
   return resources.flatMap(resource => {
     if (!done.has(targetOf(resource))) return []
-    const changes = resource.configs.slice(0, PARTS_MAX).map(change => {
+    const changes = resource.configs.map(change => {
       const { name, value } = change
       const isHidden = resource.resourceType === ConfigResource.BROKER && isSecret(name)
       const operation = OPERATIONS['configOperation' in change ? Number(change.configOperation) : 0]
       return `${operation} ${name}${value === null || isHidden ? '' : `=${value}`}`
     })
-    return { target: targetOf(resource), detail: changes.join(', ') }
+    return [...changes, ...implied].map(detail => ({ target: targetOf(resource), detail, isWhole: true }))
   })
 }

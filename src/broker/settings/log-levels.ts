@@ -19,6 +19,16 @@ export class LogLevels {
     this.#first = this.#root = logger.level
   }
 
+  /** Writes lines that no client can suppress, unless the level at the start has suppressed them too. */
+  readonly unmuted: Pick<Logger, 'info'> = {
+    info: (fields, text) => {
+      const { level } = this.#logger
+      if (level === 'warn' || level === 'error') this.#logger.level = this.#first
+      this.#logger.info(fields, text)
+      this.#logger.level = level
+    },
+  }
+
   /** The level of each logger, in Kafka's words. */
   get all(): ReadonlyMap<string, string> {
     return new Map([
