@@ -146,7 +146,7 @@ export class QuorumEventLog {
     const { reached, all } = this.#options.reach()
     const obstacle =
       reached * 2 > all
-        ? 'but they have not elected one. If most of them have lost their folders, see loggerhead cluster recover --help'
+        ? `but they have not elected one. ${reached < all ? 'Start the others, which may have the only good copy. ' : ''}If most voters have lost their folders, see loggerhead cluster recover --help`
         : 'and a majority is needed'
     const text = `there is no controller: this node reaches ${reached} of ${all} voters, ${obstacle}`
     return { text, reached, all }

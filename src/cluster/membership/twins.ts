@@ -9,7 +9,7 @@ import type { Logger } from '../../base/logger.ts'
 import type { Twin } from '../links/peer-admission.ts'
 
 export const TWIN_REMEDY =
-  'Clients cannot tell the two clusters apart, and may have written to both. Stop the nodes that have the wrong folders, and keep these: see "Two clusters with the same id" in docs/reference/failures.md'
+  'Clients cannot tell the two clusters apart, and may have written to both. Stop the nodes of the wrong cluster, but do not delete their folders: see "Two clusters with the same id" in docs/reference/failures.md'
 
 /** A node that is refused tries again twice a second. After this time without an attempt, it is gone. */
 const GONE_MS = 5_000
