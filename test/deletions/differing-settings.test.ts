@@ -4,6 +4,7 @@
  * @module-tag system
  */
 import { describe, expect, test } from 'vitest'
+import { changeDrained } from '../../src/cli/balance/brokers.ts'
 import { readHealth } from '../../src/cli/cluster-health.ts'
 import { alterConfigs } from '../../src/client/admin/configs.ts'
 import { commitOffsets, fetchCommitted } from '../../src/client/group-offsets.ts'
@@ -255,6 +256,20 @@ describe('a broker without the store of the cluster', () => {
       expect(scene.problemOf(1)).toContain('lacks the store')
     }),
   )
+
+  test('gets no partition from the balancer whose history nobody could then read', () =>
+    playTiered(async scene => {
+      const { cluster } = scene
+      await cluster.createTopic('lone', [[1]])
+      await scene.alter('lone', TIERED)
+      await scene.upload('lone', 'old')
+      for (const nodeId of [2, 3]) await restart(cluster, nodeId, OTHER)
+      await changeDrained(cluster.client, 'append', [1])
+      await cluster.pause(5_000)
+      expect(cluster.leadersOf('lone', 1)).toEqual([1])
+      for (const nodeId of [2, 3]) await restart(cluster, nodeId)
+      await cluster.until(() => cluster.leadersOf('lone', 1)[0]! > 1)
+    }))
 
   test('keeps the records that only it has on its disk, until the last broker has moved to its store', () =>
     playTiered(async scene => {

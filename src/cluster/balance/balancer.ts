@@ -13,6 +13,7 @@
  * - A plan is dropped when the brokers change, when a disk passes a limit, and when somebody else moves
  *   partitions.
  * - Only a drained broker, or one that is as full, sends a replica to a disk that is almost out of space.
+ * - No move takes a tiered partition from the last of its brokers that has the remote store.
  * - While the metadata and the brokers stay as they are, the balancer looks at no partition.
  */
 import type { Clock, Timer } from '../../base/clock.ts'
@@ -20,6 +21,7 @@ import { Ring } from '../../base/collections/ring.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Placement } from '../controller/controller.ts'
 import { differenceOf, reassign } from '../controller/reassignment.ts'
+import { canAnyServe } from '../membership/cluster-store.ts'
 import { FeatureLevel } from '../metadata/feature-level.ts'
 import { drainedOf, goalOf, isReassigning, type Metadata, type TopicImage } from '../metadata/metadata.ts'
 import { type MetadataChange, type PartitionImage, PlacedBy } from '../metadata/metadata-records.ts'
@@ -311,6 +313,7 @@ export class Balancer {
       this.#waiting.delete(move)
       const topic = metadata.findTopic(move.topic)
       if (!topic || !this.#mayBegin(move, topic, kept) || !this.#hasSpace(move, seen)) continue
+      if (!this.#keepsStore(move, seen)) continue
       const value = reassign({ ...topic.partitions[index]!, placedBy: PlacedBy.BALANCER }, to, directoryOn)
       count(traffic, value)
       changes.push({ type: 'partition', topicId: topic.topicId, index, value })
@@ -346,6 +349,16 @@ export class Balancer {
       { event: 'balancer-no-space', topic, partition, broker: full },
       text,
     )
+    return false
+  }
+
+  /** Returns false if the history of a tiered partition can be read now, but not after a move. */
+  #keepsStore({ topic, partition, from, to }: Move, seen: Seen): boolean {
+    const { metadata, logger } = this.#options
+    const alive = from.filter(id => seen.get(id)?.isAlive)
+    if (canAnyServe(metadata, topic, to) || !canAnyServe(metadata, topic, alive)) return true
+    const text = `the balancer does not move ${topic}-${partition} to broker ${to.join(', ')}, where its history could not be read: give all brokers the remote store of the cluster`
+    logger.limited('balancer store', { event: 'balancer-no-store', topic, partition }, text)
     return false
   }
 

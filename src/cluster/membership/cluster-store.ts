@@ -41,8 +41,14 @@ export function canServe(metadata: Metadata, { topicId, partition }: LogIdentity
   if (!metadata.findBroker(nodeId)?.lacksStore) return true
   const topic = metadata.findTopicById(topicId.toString('base64url'))
   const image = topic?.partitions[partition]
-  if (!image) return true
-  const configs = metadata.configsOf(ConfigResource.TOPIC, topic.name)
-  const needsStore = configs.get('remote.storage.enable') === 'true' && !configs.has(MOUNT_SOURCE)
-  return !needsStore || goalOf(image).every(id => metadata.findBroker(id)?.lacksStore)
+  return (
+    !image || !canAnyServe(metadata, topic.name, goalOf(image)) || canAnyServe(metadata, topic.name, [nodeId])
+  )
+}
+
+/** Returns false if a topic needs the store, and none of some brokers has it. */
+export function canAnyServe(metadata: Metadata, topic: string, nodeIds: readonly number[]): boolean {
+  if (nodeIds.some(id => !metadata.findBroker(id)?.lacksStore)) return true
+  const configs = metadata.configsOf(ConfigResource.TOPIC, topic)
+  return configs.get('remote.storage.enable') !== 'true' || configs.has(MOUNT_SOURCE)
 }
