@@ -194,9 +194,10 @@ test('the next producer does not commit a hanging transaction with its own, even
     await recoverWithoutTransaction(cluster)
     const next = await startProducer(cluster, 'old')
     await next.send(PLACE, [Buffer.from('next')])
-    await next.commitOffsets('g', [{ ...PLACE, offset: 2 }])
+    const offset = contextOf(cluster, 3).cluster.partitions.require(PLACE.topic, 0).highWatermark
+    await next.commitOffsets('g', [{ ...PLACE, offset }])
     await next.end(true)
     await cluster.until(() => openTopics(cluster, 3).length === 0, 5_100)
     expect(await committedValues(cluster, 3)).toEqual(['next'])
-    expect(await fetchCommitted(cluster.client, 'g')).toMatchObject([{ offset: 2 }])
+    expect(await fetchCommitted(cluster.client, 'g')).toMatchObject([{ offset }])
   }))
