@@ -152,7 +152,7 @@ export class PeerAdmission {
     if (!this.isForeign(claim)) return refusal
     this.noteForeign(claim)
     this.checkOutvoted()
-    return `${refusal}, as ${this.#roots} does. The broker with the wrong folder must start with an empty one`
+    return `${refusal}, as ${this.#roots} does. The broker with the wrong folder must start with an empty one. Keep the old folder, which may have the only copy of some records`
   }
 
   /** Calls `onOutvoted` if this broker should give up. */

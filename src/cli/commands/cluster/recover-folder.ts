@@ -129,7 +129,7 @@ function nextSteps(nodeId: number, recoveryPoint: string): string[] {
     `Broker ${nodeId} can continue the cluster alone. Next:`,
     `1. Start broker ${nodeId} with the same settings as before.`,
     '2. Run loggerhead cluster recover, so that partitions can go on that have lost a majority too.',
-    '3. Start the other brokers with empty folders, one after another. They fetch everything again.',
+    '3. Start the lost brokers with empty folders, one after another. They fetch everything again.',
     '',
     'If another broker has survived, it can keep its records. Run this on its folder, and start it before step 2:',
     `loggerhead cluster recover --data DIR --follow ${recoveryPoint}`,
