@@ -58,6 +58,18 @@ const untrusted = (client: string, error: string): Difference => ({
   reason: 'sends the certificate of its authority too, if it knows it',
 })
 
+/** Differences in a read_committed response that has two aborts of one producer. */
+const repeatedAborts: readonly Difference[] = [
+  { path: 'log.aborted', kafka: undefined, loggerhead: '(empty list)' },
+  ...[2, 5].map((kafka, index) => ({ path: `log.aborted.${index}`, kafka, loggerhead: undefined })),
+  { path: 'log.offsets.1', kafka: 1, loggerhead: 6 },
+  ...[2, 3, 4, 5, 6].map(kafka => ({ path: `log.offsets.${kafka}`, kafka, loggerhead: undefined })),
+].map(values => ({
+  ...values,
+  scenario: 'kafka-transactions > ends transactions',
+  reason: 'the broker leaves out the aborted records, because @platformatic/kafka would deliver them',
+}))
+
 const consumerGroups = 'raw consumer groups'
 const streamsGroups = 'raw streams groups'
 const asClassic = 'older tools can describe a consumer group; Apache Kafka tells them that it is dead'
@@ -510,6 +522,7 @@ export const differences: readonly Difference[] = [
     loggerhead: 'closed',
     reason: 'an offset above 2^53 is refused, because a number cannot represent it exactly',
   },
+  ...repeatedAborts,
   ...secured,
   ...groupProtocols,
   ...shareGroups,

@@ -35,6 +35,8 @@ export const kinds: Readonly<Record<string, Kind>> = {
   markers: { steps: ['1:a 1:commit 1:x 1:abort 1:b 1:commit'], values: 'a x b' },
   'run-of-markers': { steps: [`a ${times(6, '1:commit 2:abort')} b`], values: 'a b' },
   'run-of-aborted': { steps: [`a ${times(6, '1:x')} roll 1:x 1:abort`], values: `a ${times(7, 'x')}` },
+  'repeated-aborts': { steps: ['1:x 1:abort 1:a 1:commit 1:x 1:abort'], values: 'x a x' },
+  'empty-abort': { steps: ['1:x 1:abort 1:a 1:commit 1:abort'], values: 'x a' },
   'overlapping-aborts': {
     steps: ['1:x 2:x a 2:x 1:x b roll 2:abort 2:c 1:abort 2:commit'],
     values: 'x x a x x b c',

@@ -76,3 +76,24 @@ test('aborted records come only with their marker, and are listed as they appear
     expect(await fetch(scene, 0, 240)).toEqual({ records: 'y@1 marker@2', aborted: [1, 2] })
     expect(await fetch(scene, 3)).toEqual({ records: 'x@3 x@4 marker@5 marker@6', aborted: [2, 1] })
   }))
+
+test.each([
+  ['two aborts of one producer', 'x abort a commit x abort', 'a@2 marker@5'],
+  ['an abort without records', 'x abort a commit abort b commit', 'a@2 b@5 marker@6'],
+  ['an emptied marker', 'x abort emptied a commit', 'a@3 marker@4'],
+])('a response with %s has only committed records', (_, script, records) =>
+  TierScene.play(async scene => {
+    await scene.createTopic('t', LOCAL)
+    const partition = scene.leader('t')
+    const producer = { producerId: 1, producerEpoch: 0 }
+    const end = { ...producer, coordinatorEpoch: 0, hasNewEpoch: false }
+    let sequence = 0
+    for (const step of script.split(' ')) {
+      await partition.admit(producer, async () => {})
+      if (step === 'emptied') await partition.appendOwn(buildBatch([], { lastOffset: 0, isControl: true }))
+      else if (step.length > 1) await partition.endTransaction({ ...end, isCommit: step === 'commit' })
+      else await append(scene, step, { ...producer, baseSequence: sequence++, isTransactional: true })
+    }
+    expect(await fetch(scene, 0)).toEqual({ records, aborted: [] })
+  }),
+)
