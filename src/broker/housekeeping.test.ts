@@ -10,9 +10,10 @@ import {
   startLiveBroker,
   temporaryFolder,
 } from '../../test/support/live-broker.ts'
+import { ErrorCode } from '../protocol/errors.ts'
 import { DeleteTopics } from '../protocol/messages/delete-topics.ts'
 import { Produce } from '../protocol/messages/produce.ts'
-import { buildBatch } from '../protocol/record.ts'
+import { type BatchOptions, buildBatch } from '../protocol/record.ts'
 
 const STORAGE_ERROR = 56
 const HOUR = 3_600_000
@@ -77,6 +78,15 @@ test('below the reserve, a compacted topic takes tombstones, and they free its s
   expect((await produce(client, 't', mixed)).errorCode).toBe(STORAGE_ERROR)
   expect((await produce(client, 't', recordsAt(Date.now(), ['other', null]))).errorCode).toBe(0)
   await until(async () => (await fetchAll(client, 't'))[0] === 'x')
+  const send = async (value: string | null, options: BatchOptions) =>
+    (await produce(client, 't', buildBatch([{ key: 'k', value, timestamp: Date.now() }], options))).errorCode
+  expect.soft(await send(null, { compression: 'gzip' })).toBe(0)
+  expect(await send('x'.repeat(300_000), { compression: 'gzip' })).toBe(STORAGE_ERROR)
+  const producer = { producerId: 1, producerEpoch: 0 }
+  expect(await send('x', { ...producer, baseSequence: 0 })).toBe(STORAGE_ERROR)
+  expect(await send(null, { ...producer, baseSequence: 1 }), 'a tombstone overtakes nothing').toBe(
+    ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER,
+  )
 })
 
 test('near the reserve, producers get a throttle time and are not read until it is over', {

@@ -58,6 +58,8 @@ export interface BatchRules {
   readonly timestampAfterMaxMs: number
   /** Largest size of a record of a compressed batch in bytes (`max.decompressed.message.bytes`). */
   readonly inflatedRecordBytesMax?: number
+  /** Set if the disk has room only for tombstones: the text of the KAFKA_STORAGE_ERROR for other records. */
+  readonly valueRefusal?: string
 }
 
 const CODEC_MAX = 4
@@ -152,6 +154,7 @@ export class RecordWalk {
   step(rules: BatchRules, nowMs: number): boolean {
     const cursor = this.#cursor
     const recordBytesMax = (this.#isCompressed && rules.inflatedRecordBytesMax) || Infinity
+    const { valueRefusal } = rules
     const endItems = this.items + STEP_ITEMS
     let timelyDelta = Number.NaN
     while (cursor.recordsRead < this.#count || cursor.uncheckedHeaders > 0) {
@@ -165,6 +168,7 @@ export class RecordWalk {
       this.items += 1 + cursor.headerCount - cursor.uncheckedHeaders
       if (cursor.offsetDelta !== index) failRecord(index, `it has offset delta ${cursor.offsetDelta}`)
       if (cursor.position - position > recordBytesMax) requireRecordFits(cursor, position, recordBytesMax)
+      if (valueRefusal && cursor.valueBytes >= 0) throw new KafkaError('KAFKA_STORAGE_ERROR', valueRefusal)
       if (cursor.keyBytes < 0 && rules.requireKeys) this.#noteInvalid(index, undefined, nowMs)
       else if (cursor.timestampDelta !== timelyDelta) {
         const timestamp = this.#baseTimestamp + cursor.timestampDelta

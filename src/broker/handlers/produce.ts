@@ -25,7 +25,6 @@ import {
   type ProduceTopic,
   type ProduceTopicResult,
 } from '../../protocol/messages/produce.ts'
-import { openRecords } from '../../protocol/record.ts'
 import {
   BATCH_HEADER_BYTES,
   baseSequenceOf,
@@ -35,7 +34,6 @@ import {
   producerOf,
   recordCountOf,
 } from '../../protocol/record-batch.ts'
-import { findDamage } from '../../protocol/record-batch-check.ts'
 import type { RequestOf, ResponseOf } from '../../protocol/schema.ts'
 import { Operation } from '../../security/acl.ts'
 import type { RequestContext } from '../context.ts'
@@ -212,6 +210,7 @@ class Append {
   readonly #request: RequestOf<typeof Produce>
   readonly #topic: ProduceTopic
   readonly #context: RequestContext
+  readonly #valueRefusal: string | undefined
   #traffic: TopicTraffic
 
   constructor(
@@ -230,6 +229,7 @@ class Append {
       const partition = findPartition(topic, index, context)
       this.#traffic = partition.traffic
       const batch = requireAcceptable(partition, records, request.acks, context)
+      this.#valueRefusal = requireRoom(partition, context)
       const verification = admit(partition, batch, request.transactionalId, context)
       this.done = verification
         ? this.#appendAfter(verification, partition, batch, budget)
@@ -286,7 +286,7 @@ class Append {
       session.listenerName === SERVICE_LISTENER && batch.length >= BATCH_HEADER_BYTES
         ? leaderEpochOf(batch, 0)
         : -1
-    const answer = partition.append(batch, ref, this.#request.acks, epoch, budget)
+    const answer = partition.append(batch, ref, this.#request.acks, epoch, budget, this.#valueRefusal)
     // The count is read now, because the memory of the batch may be reused before a promise resolves.
     const count = recordCountOf(batch, 0)
     if (isPromise(answer)) return answer.then(this.#appended.bind(this, partition, batch.length, count))
@@ -339,27 +339,20 @@ function requireAcceptable(
   }
   partition.requireOpenToClients() // before a transaction takes in the partition
   requireCodecOf(context.version, records)
-  const refusal = context.broker.refusesAppends(partition)
-  if (refusal && !freesSpace(partition, records, context))
-    throw new KafkaError('KAFKA_STORAGE_ERROR', refusal)
   return records
 }
 
-/** The records of a larger batch would take too long to look at in one turn. */
-const TOMBSTONE_BATCH_BYTES_MAX = 1 << 20
-
-/** Returns whether a batch has only tombstones, which may take half of a full disk's reserve. */
-function freesSpace({ log }: Partition, batch: Buffer, { broker }: RequestContext): boolean {
-  const space = broker.space.find(log.root)
-  if (!log.settings.isCompacted || !space || space.availableBytes < space.reserveBytes / 2) return false
-  const isCheap = batch.length >= BATCH_HEADER_BYTES && batch.length <= TOMBSTONE_BATCH_BYTES_MAX
-  if (!isCheap || findDamage(batch, 0, batch.length) || codecOf(batch, 0) !== Compression.none) return false
-  const { cursor, count } = openRecords(batch, 0)
-  while (cursor.recordsRead < count) {
-    cursor.next()
-    if (cursor.valueBytes >= 0) return false
-  }
-  return true
+/**
+ * Throws if the disk is full. But tombstones free the space of a compacted topic, and may take half of the
+ * reserve. Until then, this returns the reason for refusing the topic's other records.
+ */
+function requireRoom(partition: Partition, { broker }: RequestContext): string | undefined {
+  const refusal = broker.refusesAppends(partition)
+  if (!refusal) return undefined
+  const { root, settings } = partition.log
+  const space = broker.space.find(root)
+  if (settings.isCompacted && space && space.availableBytes >= space.reserveBytes / 2) return refusal
+  throw new KafkaError('KAFKA_STORAGE_ERROR', refusal)
 }
 
 /** The first version of Produce whose clients know TRANSACTION_ABORTABLE (KIP-890). */

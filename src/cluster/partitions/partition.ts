@@ -238,7 +238,7 @@ export class Partition {
    *
    * Usually returns the answer itself. Returns a promise if the validation of this batch or an earlier
    * one is deferred, or if the partition is moving to another directory. Unless `epoch` is −1, the batch is
-   * stored only in this leader epoch.
+   * stored only in this leader epoch. With a `valueRefusal`, it may have only tombstones.
    */
   append(
     records: Buffer,
@@ -246,8 +246,10 @@ export class Partition {
     acks = ALL,
     epoch = -1,
     budget?: ProduceBudget,
+    valueRefusal?: string,
   ): AppendResponse | Promise<AppendResponse> {
-    const { rules, log } = this
+    const { log } = this
+    const rules = valueRefusal ? { ...this.rules, valueRefusal } : this.rules
     this.requireOpenToClients()
     log.requireUsable()
     if (rules.isRestoring) throw beingRestored(this.topic)
@@ -260,19 +262,26 @@ export class Partition {
     if (checkBatch(records, 0, records.length, rules) !== records.length) {
       throw new KafkaError('INVALID_RECORD', 'a partition must be sent exactly one record batch')
     }
-    const { limits } = log.inflater
     if (this.#appends.isBusy && mayGrow(records, rules)) {
       // It waits in its small form, which is all that its request accounts for.
-      const validate = this.#validator.validate.bind(this.#validator, records, rules, limits, now, budget)
+      const validate = this.#validate.bind(this, records, rules, now, budget)
       return this.#appendInTurn(validate, records, ref, acks, epoch)
     }
-    const valid = this.#validator.validate(records, rules, limits, now, budget)
+    const valid = this.#validate(records, rules, now, budget)
     if (isPromise(valid) || this.#appends.isBusy) return this.#appendInTurn(valid, records, ref, acks, epoch)
     try {
       this.requireEpoch(epoch)
       return this.#appendNow(valid, records, rules, ref, acks)
     } catch (error) {
       return this.#refuse(error)
+    }
+  }
+
+  #validate(records: Buffer, rules: PartitionRules, nowMs: number, budget: ProduceBudget | undefined) {
+    try {
+      return this.#validator.validate(records, rules, this.log.inflater.limits, nowMs, budget)
+    } catch (error) {
+      return this.#postpone(records, error)
     }
   }
 
