@@ -186,9 +186,11 @@ export class Campaigns {
   #takeExtension(replica: Replica): number {
     const { term, log, isReplicated } = replica
     const last = this.#terms.get(replica)
-    if (last?.term === term || term < 0 || !isReplicated) return 0
+    if (last?.term === term || term < 0) return 0
     const count = last?.count ?? 0
     this.#terms.set(replica, { term, count: count + 1 })
+    // The only replica need not wait for an election by others, but its own vote must reach the disk.
+    if (!isReplicated && count === 0) return 0
     const backoffMs = count < QUICK_TERMS ? 0 : BACKOFF_MS * 2 ** (count - QUICK_TERMS)
     const diskMs = log.syncMs > SYNC_MS ? SYNCS_PER_ELECTION * log.syncMs : 0
     return Math.min(Math.max(backoffMs, diskMs), this.#options.timeoutMs * STALLS)
