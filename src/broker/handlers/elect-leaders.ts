@@ -172,6 +172,7 @@ function resultOf(election: Election | KafkaError, type: number, broker: BrokerC
   const { leaderId } = broker.cluster.leadershipOf(image, index)
   if (type !== PREFERRED ? leaderId >= 0 : leaderId === preferred)
     return { errorCode: ErrorCode.NONE, errorMessage: null }
-  const text = `broker ${preferred} has not taken over ${image.name}-${index} in time`
+  const elected = type === PREFERRED ? `broker ${preferred}` : 'the best copy'
+  const text = `${elected} has not taken over ${image.name}-${index} in time`
   return wireErrorOf(new KafkaError('REQUEST_TIMED_OUT', text), broker)
 }

@@ -2,7 +2,7 @@
 import { ElectLeaders } from '../../protocol/messages/elect-leaders.ts'
 import { errorOf, requireSuccess } from '../error-response.ts'
 import type { KafkaClient } from '../kafka-client.ts'
-import { numbersByTopic, type PartitionOutcome, type TopicPartition } from '../topic-partition.ts'
+import { keyOf, numbersByTopic, type PartitionOutcome, type TopicPartition } from '../topic-partition.ts'
 
 /** Kafka's numbers for the kinds of elections. */
 export const ElectionType = {
@@ -37,9 +37,27 @@ export async function electLeaders(
     timeoutMs: client.timeoutMs,
   })
   requireSuccess(answer.errorCode)
-  return answer.replicaElectionResults.flatMap(({ topic, partitionResult }) =>
+  const results = answer.replicaElectionResults.flatMap(({ topic, partitionResult }) =>
     partitionResult.map(({ partitionId: partition, errorCode, errorMessage }) => {
       return { topic, partition, error: errorOf(errorCode, errorMessage) }
     }),
   )
+  return electionType === ElectionType.PREFERRED ? results : awaitLateLeaders(client, results)
+}
+
+/**
+ * The controller waits about a second for the leaders that it has forced. A broker that takes over all
+ * partitions of a cluster needs longer, so this waits for the rest until the client's timeout.
+ */
+async function awaitLateLeaders(
+  client: KafkaClient,
+  results: PartitionOutcome[],
+): Promise<PartitionOutcome[]> {
+  const isLate = ({ error }: PartitionOutcome) => error?.error === 'REQUEST_TIMED_OUT'
+  const late = new Map(results.filter(isLate).map(one => [keyOf(one), one.topic]))
+  for (const pauses = client.pauses(); late.size > 0 && (await pauses.next()); )
+    for (const { name: topic, partitions } of await client.refresh([...new Set(late.values())]))
+      for (const { partition, leader } of partitions)
+        if (leader >= 0) late.delete(keyOf({ topic, partition }))
+  return results.map(one => (isLate(one) && !late.has(keyOf(one)) ? { ...one, error: undefined } : one))
 }
