@@ -78,16 +78,19 @@ export async function planRestore(options: PlanOptions, ownIds: ReadonlySet<stri
     words.some(word => word === topicId || topicPrefix(word, topicId) === topicPrefix(name, topicId))
   const isWanted = (topic: SavedTopic) => words.length === 0 || isNamed(topic)
   const clusters = isCopy ? [] : await findClusters(options, ownIds, report)
-  const snapshot = chooseSnapshot(
+  const newest = chooseSnapshot(
     clusters.filter(one => words.length === 0 || one.topics.some(isNamed)),
     options,
   )
+  const all = await listTopics(source)
+  const deleted = all.filter(one => !isCopy && isNamed(one) && !ownIds.has(one.topicId))
+  const snapshot = newest ?? (await findBeforeDeletion(deleted, options, report))
   const saved = new Map(snapshot?.topics.filter(isWanted).map(topic => [topic.topicId, topic]))
   const foreignIds = new Set(clusters.flatMap(one => (one === snapshot ? [] : idsOf(one))))
   const found = new Map<string, PlannedTopic>()
   for (const topic of saved.values()) found.set(topic.topicId, { ...topic, uploaded: [], writtenAtMs: 0 })
   const cache = new ArchiveCache()
-  await forEachConcurrently(REQUESTS_AT_ONCE, await listTopics(source), async stored => {
+  await forEachConcurrently(REQUESTS_AT_ONCE, all, async stored => {
     const { topicId } = stored
     const isLeftOut =
       (ownIds.has(topicId) && !isCopy) || foreignIds.has(topicId) || (words.length > 0 && !isNamed(stored))
@@ -98,7 +101,7 @@ export async function planRestore(options: PlanOptions, ownIds: ReadonlySet<stri
       report,
     )
     if (!topic) return
-    if (saved.has(topicId) || words.includes(topicId) || topic.writtenAtMs >= (snapshot?.timeMs ?? 0))
+    if (saved.has(topicId) || words.includes(topicId) || topic.writtenAtMs >= (newest?.timeMs ?? 0))
       found.set(topicId, topic)
     else
       report.notes.push(
@@ -113,7 +116,10 @@ export async function planRestore(options: PlanOptions, ownIds: ReadonlySet<stri
       `${source.url} has no topic ${unknown} to restore; see loggerhead remote list. A topic that this cluster has needs --as`,
     )
   const topics = [...Map.groupBy(found.values(), one => one.name).values()].flatMap(same =>
-    chooseTopic(isCopy ? same : withoutReplaced(same, report), report),
+    chooseTopic(
+      isCopy || (words.length > 0 && isNewestDeleted(same)) ? same : withoutReplaced(same, report),
+      report,
+    ),
   )
   return {
     snapshot,
@@ -122,14 +128,9 @@ export async function planRestore(options: PlanOptions, ownIds: ReadonlySet<stri
 }
 
 /** Returns the newest snapshot of each other cluster, or for one of them the snapshot that the user names. */
-async function findClusters(
-  { source, snapshot: wanted, beforeMs = Infinity }: PlanOptions,
-  ownIds: ReadonlySet<string>,
-  report: Report,
-) {
-  const all = (await listSnapshots(source)).filter(
-    ({ kind, timeMs }) => kind === 'cluster' && timeMs < beforeMs,
-  )
+async function findClusters(options: PlanOptions, ownIds: ReadonlySet<string>, report: Report) {
+  const { source, snapshot: wanted } = options
+  const all = await listCandidates(options)
   const named = all.find(({ name }) => name === wanted)
   if (wanted !== undefined && !named) throw new InputError(`${source.url} has no snapshot ${wanted}`)
   const clusters: Snapshot[] = []
@@ -151,6 +152,32 @@ async function findClusters(
   return clusters
 }
 
+/**
+ * Returns the newest of the snapshots that have most of these topics, reduced to them and their groups. The
+ * deletion of a topic also deletes the positions in it, and a group without one would skip its records.
+ */
+async function findBeforeDeletion(deleted: readonly StoredTopic[], options: PlanOptions, report: Report) {
+  const ids = new Set(deleted.map(({ topicId }) => topicId))
+  let best: Snapshot | undefined
+  for (const object of ids.size > 0 ? await listCandidates(options) : []) {
+    try {
+      const snapshot = await readSnapshot(options.source, object.name)
+      const topics = snapshot.topics.filter(({ topicId }) => ids.has(topicId))
+      if (topics.length > (best?.topics.length ?? 0))
+        best = { ...snapshot, ...object, topics, schemas: [], subscriptions: [] }
+      if (topics.length === ids.size) break
+    } catch (error) {
+      if (!isDamage(error)) throw error
+      report.notes.push(`a snapshot that may have newer offsets was passed over: ${error.message}`)
+    }
+  }
+  return best
+}
+
+async function listCandidates({ source, beforeMs = Infinity }: PlanOptions): Promise<SnapshotObject[]> {
+  return (await listSnapshots(source)).filter(({ kind, timeMs }) => kind === 'cluster' && timeMs < beforeMs)
+}
+
 function idsOf({ topics, internalTopics }: ClusterSnapshot): string[] {
   return [...topics, ...internalTopics].map(({ topicId }) => topicId)
 }
@@ -165,6 +192,12 @@ function chooseSnapshot(
     one => `\n  --snapshot ${one.name}  (${timeText(one.timeMs)}, topics: ${one.topics.length})`,
   )
   throw new InputError(`${source.url} has several clusters; choose one:${lines.join('')}`)
+}
+
+/** A restored topic that is deleted later has the name of its source, which lacks all newer records. */
+function isNewestDeleted(same: readonly PlannedTopic[]): boolean {
+  const uploaded = same.filter(one => one.uploaded.length > 0).sort((a, b) => b.writtenAtMs - a.writtenAtMs)
+  return uploaded.length > 1 && uploaded[0]!.isDeleted === true
 }
 
 /** Leaves out the deleted topics whose name another one has taken. */
@@ -184,7 +217,10 @@ function chooseTopic(same: readonly PlannedTopic[], report: Report): PlannedTopi
   const topic = uploaded[0] ?? same[0]!
   const origin = topic.configs[RESTORE_SOURCE]
   if (uploaded.length > 1) {
-    const choices = uploaded.map(one => `--topic ${one.topicId} (written ${timeText(one.writtenAtMs)})`)
+    const choices = uploaded.map(
+      one =>
+        `--topic ${one.topicId} (written ${timeText(one.writtenAtMs)}${one.isDeleted ? ', then deleted' : ''})`,
+    )
     report.problems.push(`the store has several topics named ${topic.name}; choose ${choices.join(' or ')}`)
   } else if (origin) report.problems.push(`${topic.name} was itself being restored; take it from ${origin}`)
   else return [topic]

@@ -14,6 +14,7 @@ import { setPassword } from '../../client/admin/users.ts'
 import { commitOffsets, fetchCommitted } from '../../client/group-offsets.ts'
 import { Producer } from '../../client/producer.ts'
 import { TransactionalProducer } from '../../client/records/transactional-producer.ts'
+import { alterShareOffsets, fetchShareOffsets } from '../../client/share/share-offsets.ts'
 import { createTopics, deleteTopics } from '../../client/topics.ts'
 import { ConfigResource } from '../../cluster/metadata/metadata.ts'
 import { buildBatch } from '../../protocol/record.ts'
@@ -177,6 +178,48 @@ test.each([1, 3])('a worker runs the waiting jobs of %i brokers, and no finished
     expect(deliveries).toEqual({ 1: 2, 5: 1 })
   }, brokers),
 )
+
+test('a deleted topic returns with the positions of its groups, although newer snapshots lack it', () =>
+  play(async scene => {
+    const { cluster } = scene
+    const { client } = cluster
+    const place = { topic: 'jobs', partition: 0, offset: 1 }
+    await scene.createTopic('jobs')
+    await upload(scene, 'jobs', 'done', 'waiting')
+    await commitOffsets(client, 'readers', [place])
+    await alterShareOffsets(client, 'workers', [place])
+    await cluster.pause(2_500)
+    await deleteTopics(client, ['jobs'])
+    await cluster.pause(2_500)
+    expect((await restore(scene, { topics: ['jobs'] })).problems).toEqual([])
+    expect(await fetchCommitted(client, 'readers')).toMatchObject([place])
+    expect(await fetchShareOffsets(client, 'workers')).toMatchObject([place])
+  }))
+
+test('a restored topic that is deleted later is not confused with its older source', () =>
+  play(async scene => {
+    await scene.createTopic('orders')
+    await upload(scene, 'orders', 'old')
+    await loseAllDisks(scene)
+    await restore(scene)
+    await upload(scene, 'orders', 'new')
+    const { topicId } = scene.leader('orders')
+    await deleteTopics(scene.cluster.client, ['orders'])
+    await scene.cluster.pause(2_500)
+    expect((await restore(scene, { topics: ['orders'] })).problems).toEqual([
+      expect.stringContaining(`--topic ${topicId}`),
+    ])
+    await restore(scene, { topics: [topicId] })
+    expect(await scene.consume('orders')).toEqual(['old', 'new'])
+  }))
+
+test('the report warns of a plain topic that an early client has created', () =>
+  play(async scene => {
+    await createPlain(scene, 'plain')
+    await loseAllDisks(scene)
+    await createPlain(scene, 'plain')
+    expect((await restore(scene)).notes).toEqual([expect.stringContaining('may have skipped')])
+  }))
 
 test('early members stop a restore while the topics are closed, and each group ends up inside its partition', () =>
   play(async scene => {

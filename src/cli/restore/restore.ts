@@ -166,7 +166,14 @@ async function resumeTopic(topic: PlannedTopic, { client }: RestoreOptions, repo
     return (await client.requireTopic(name)).topicId
   if (pending || !(await hasRecords(client, topic)))
     report.problems.push(
-      `another topic ${name} is in the way, perhaps one that a client has created; delete it, or choose another name with --as`,
+      `another topic ${name} is in the way, perhaps one that a client has created; stop its clients, save any records that it has, delete it, and run this command again. Or keep both, with --topic ${topicId} --as NAME`,
+    )
+  else if (
+    isClosedAtFirst(topic) &&
+    !(await hasReached(client, name, [{ partition: 0, endOffset: JUMP_OFFSETS_MIN }]))
+  )
+    report.notes.push(
+      `${name} was created anew, so it lacks its old settings, and its offsets begin again. Its consumers may have skipped new records: stop them, and run loggerhead group seek GROUP --topics ${name} --to start`,
     )
   else if (name !== SCHEMAS_TOPIC) report.notes.push(`${name} exists already, and was left as it is`)
   return undefined
@@ -371,6 +378,12 @@ async function reportTopic(topic: Filled, client: KafkaClient, report: Report): 
 }
 
 function lossesOf(snapshot: Snapshot | undefined, isWhole: boolean): string[] {
+  if (!isWhole)
+    return [
+      snapshot
+        ? `the progress of groups in these topics since ${timeText(snapshot.timeMs)}; ${UNKNOWN_GROUPS}`
+        : `the offsets of groups in these topics, because no snapshot has them; ${UNKNOWN_GROUPS}`,
+    ]
   if (!snapshot)
     return [
       `groups, subscriptions, schemas, users and topics without tiering, because no snapshot was found; ${UNKNOWN_GROUPS}`,
@@ -380,12 +393,10 @@ function lossesOf(snapshot: Snapshot | undefined, isWhole: boolean): string[] {
     const log = findBlobLog(name)
     return log ? `the ${log.title}, with its contents` : NOT_SAVED[name]?.(snapshot) || []
   })
-  return isWhole
-    ? [
-        changes,
-        ...snapshot.leftOut,
-        ...internal,
-        'any delegation tokens, access keys, and settings of brokers that are no defaults for topics',
-      ]
-    : [changes]
+  return [
+    changes,
+    ...snapshot.leftOut,
+    ...internal,
+    'any delegation tokens, access keys, and settings of brokers that are no defaults for topics',
+  ]
 }

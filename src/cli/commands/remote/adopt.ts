@@ -25,7 +25,8 @@ const FORCE_WARNING = 'With --force, records are deleted for good if the brokers
 const DISCARD_WARNING = 'With --discard, all records that the other cluster has uploaded are deleted.'
 const DONE = [
   'This cluster writes to its bucket now.',
-  'Topics that are newer than the copy are only in the bucket: see loggerhead remote list and loggerhead remote restore',
+  'Topics that are newer than the copy are only in the bucket: see loggerhead remote list, and get them with loggerhead remote restore --topic NAME',
+  'A group that is newer than the copy has no offsets, and by default skips all records: place it with loggerhead group seek',
 ]
 const REFUSED = [
   'If an object is missing, check loggerhead.remote.url of the brokers.',
