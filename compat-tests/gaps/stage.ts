@@ -6,7 +6,9 @@ import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import type { Timer } from '../../src/base/clock.ts'
 import { silentLogger } from '../../src/base/logger.ts'
+import { NodeClock } from '../../src/base/node/node-clock.ts'
 import { nodeWorld } from '../../src/base/node/node-world.ts'
 import { type Broker, startBroker } from '../../src/broker/broker.ts'
 import { KafkaClient } from '../../src/client/kafka-client.ts'
@@ -16,9 +18,16 @@ import { configOf } from '../../src/embedded/broker-options.ts'
 import { buildBatch } from '../../src/protocol/record.ts'
 import { until } from '../support/process.ts'
 
+/** No coordinator knows the transactions of a script, so the broker must not search for hanging ones. */
+class StageClock extends NodeClock {
+  override after(delayMs: number, run: () => void, tag?: string): Timer {
+    return super.after(delayMs, tag === 'hanging transactions' ? () => {} : run)
+  }
+}
+
 export class Stage {
   readonly folder = mkdtempSync(join(tmpdir(), 'loggerhead-compat-gaps-'))
-  readonly world = nodeWorld()
+  readonly world = { ...nodeWorld(), clock: new StageClock() }
   dataDir = join(this.folder, 'data')
   broker!: Broker
   readonly #deferred: (() => unknown)[] = []
