@@ -7,6 +7,7 @@ import { expect, test } from 'vitest'
 import type { MemoryDisk } from '../../src/base/memory/memory-disk.ts'
 import { readHealth } from '../../src/cli/cluster-health.ts'
 import { KafkaClient } from '../../src/client/kafka-client.ts'
+import { AlterPartitionReassignments } from '../../src/protocol/messages/alter-partition-reassignments.ts'
 import { IncrementalAlterConfigs } from '../../src/protocol/messages/incremental-alter-configs.ts'
 import { repairPartition } from '../../src/storage/directory/repair.ts'
 import { repairCopy } from '../../src/storage/directory/restore-copy.ts'
@@ -15,6 +16,13 @@ import { copyFolder } from '../support/copied-folder.ts'
 import { createVolume, NBD_PORT, playExports, volumeOn } from '../support/export-scene.ts'
 import { NbdClient } from '../support/nbd-client.ts'
 import type { SimulatedCluster } from '../support/simulated-cluster.ts'
+import {
+  backUpHost,
+  recoverHost,
+  recoverPartitions,
+  restoreHost,
+  snapshotOf,
+} from '../support/simulated-restore.ts'
 import { SimulatedHost } from './simulation.ts'
 
 const TOPIC = '__volume.x'
@@ -77,6 +85,8 @@ test.each(Object.keys(LOSSES))('after %s, a volume answers EIO until an operator
 
     const [, setting, value] = /config set topic __volume.x (\S+)=(\d+)/.exec(warnings.join())!
     const configs = [{ name: setting!, configOperation: 0, value: value! }]
+    // The logins of etcd protect only its own logs.
+    cluster.brokers.get(1)!.context.cluster.metadata.storeAccess.replaySwitch(true)
     const world = new SimulatedHost(cluster.simulation, '127.0.0.1').boot()
     const local = new KafkaClient({ bootstrap: [{ host: 'broker-1', port: 9092 }], world })
     await (await local.toAny()).request(IncrementalAlterConfigs, {
@@ -97,6 +107,52 @@ test('other replicas fill a copy that lacks records', () =>
       await cluster.pause(20_000)
       expect(blobPartitionOf(cluster.brokers.get(1), TOPIC)!.replica.jump?.isIncomplete).toBeUndefined()
       expect(String(await (await connect(cluster)).read(8_192, 3))).toBe('xxx')
+    },
+    { brokers: 3 },
+  ))
+
+test.each([
+  ['a survivor', 'EIO'],
+  ['a backup', 'data'],
+])('after a forced recovery from %s, a volume answers with %s', (source, outcome) =>
+  playExports(
+    async ({ cluster }) => {
+      await createVolume(cluster, 'x')
+      await cluster.pause(1_000)
+      const first = cluster.hosts.get(1)!
+      const backup = source === 'a backup' && (await backUpHost(first, ['/data']))
+      for (const host of cluster.hosts.values()) host.kill()
+      await (backup ? restoreHost(first, backup) : recoverHost(first, ['/data']))
+      await cluster.start(1)
+      do await cluster.pause(1_000)
+      while (await recoverPartitions(cluster.client))
+      expect(await (await connect(cluster)).read(0, 3).then(() => 'data', String)).toContain(outcome)
+    },
+    { brokers: 3 },
+  ),
+)
+
+test('a volume whose only replica has gone back answers EIO', () =>
+  playExports(
+    async ({ cluster }) => {
+      await createVolume(cluster, 'x')
+      const holder = 2
+      await (await cluster.client.toAny()).request(AlterPartitionReassignments, {
+        timeoutMs: 5_000,
+        topics: [{ name: TOPIC, partitions: [{ partitionIndex: 0, replicas: [holder] }] }],
+      })
+      await cluster.pause(5_000)
+      const host = cluster.hosts.get(holder)!
+      await cluster.brokers.get(holder)!.close()
+      const old = await snapshotOf(host.disk, ['/data'])
+      await cluster.start(holder)
+      const volume = await connect(cluster)
+      await volume.write(0, BLOCK)
+      await volume.disconnect()
+      await cluster.pause(3_000)
+      await restoreHost(host, old)
+      await cluster.start(holder)
+      await expect((await connect(cluster)).read(0, 3)).rejects.toThrow('EIO')
     },
     { brokers: 3 },
   ))

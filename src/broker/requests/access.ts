@@ -133,7 +133,7 @@ function isGuarded({ broker }: Pick<Asking, 'broker'>, topic: string): boolean {
 function guardedOperationsOf(asking: Asking, topic: string): number {
   const { authorizer, cluster, internalTopics } = asking.broker
   if (authorizer) return isAllowedOnCluster(asking, Operation.ALTER) ? ~HARMLESS : 0
-  if (cluster.metadata.storeAccess.isEnabled) return 0
+  if (cluster.metadata.storeAccess.isEnabled && !isBlobLog(asking.broker, topic)) return 0
   const isOfUser = cluster.metadata.featureLevel < (internalTopics.find(topic)!.featureLevel ?? 0)
   const host = asking.session.clientHost.replace(/^\//, '')
   return isOfUser || isLoopbackIp(canonicalIp(host) ?? host) ? ~HARMLESS : ~HARMLESS & ~ONLY_LOCAL

@@ -196,7 +196,8 @@ export class LostReplicas implements ReplicaFilter {
     const sole = new Set(held.filter(partition => this.#mayGoOn(partition)))
     const lost = held.filter(partition => !sole.has(partition))
     for (const { log, replica } of sole) {
-      if (rolledBack.includes(this.#directoryOf(log))) replica.requireJump()
+      if (rolledBack.includes(this.#directoryOf(log)))
+        replica.requireJump(log.endOffset, { isIncomplete: true })
       this.#directoryOf(log).forgive(log.identity)
     }
     const changed = new Set([...rolledBack, ...Array.from(sole, ({ log }) => this.#directoryOf(log))])

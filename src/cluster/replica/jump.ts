@@ -57,6 +57,8 @@ export function planForcedJump(
 ): PlannedJump {
   const { term, endOffset, wallMs } = origin
   const planned = planJump({ lostSinceMs: pending?.lostSinceMs ?? wallMs }, origin)
+  // The restore of a cluster ends with a forced recovery too, and knows by itself whether its log is whole.
+  if (!pending) planned.isIncomplete = true
   // The pending jump has skipped the lost terms already, unless there were elections since.
   if (pending?.term === term) planned.term = Math.max(term, clockValue(wallMs, TERMS_PER_SECOND))
   const recoveries = endOffset === 0 && !pending ? Math.round(version / FORCED_STEP) : 0

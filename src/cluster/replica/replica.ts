@@ -424,9 +424,9 @@ export class Replica {
   }
 
   /** Plans a jump, unless one is pending. Called if the partition has gone back from `endOffset` or later. */
-  requireJump(endOffset = this.log.endOffset): void {
+  requireJump(endOffset: number, loss?: Pick<PlannedJump, 'isIncomplete'>): void {
     const origin = { ...this.#jumpOrigin, endOffset }
-    if (!this.#jump) this.#beginJump(planJump({ lostSinceMs: origin.wallMs }, origin))
+    if (!this.#jump) this.#beginJump(planJump({ ...loss, lostSinceMs: origin.wallMs }, origin))
   }
 
   /**
