@@ -17,6 +17,7 @@ import { forEachConcurrently } from '../../base/semaphore.ts'
 import { Subscribers } from '../../base/subscribers.ts'
 import { INFLATE_LIMITS } from '../../protocol/compression.ts'
 import { KafkaError } from '../../protocol/errors.ts'
+import { SCHEMAS_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { checkBatch } from '../../protocol/record-batch-check.ts'
 import { ZERO_UUID } from '../../protocol/schema.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
@@ -491,7 +492,8 @@ export class Partitions {
       log,
       this.#replicas,
     )
-    replica.inheritJump(this.#metadata.place?.term ?? 0)
+    // A skipped offset lets the ids of schemas jump, which clients may have from the lost time.
+    replica.inheritJump(this.#metadata.place?.term ?? 0, topic.name === SCHEMAS_TOPIC ? 1 : 0)
     replica.hasReadLeases = hasReadLeases ?? false
     const names = { topic: topic.name, topicId: topic.topicId, index }
     const traffic = this.#trafficOf(topic.name)

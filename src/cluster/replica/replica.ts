@@ -431,12 +431,12 @@ export class Replica {
 
   /**
    * Lets a new log begin in the term of the metadata, if that has jumped. The partition may have existed in
-   * the lost time. Its offsets still begin at 0, as in any topic that is created again.
+   * the lost time. Its records begin at `offset`: usually 0, as in any topic that is created again.
    */
-  inheritJump(metadataTerm: number): void {
+  inheritJump(metadataTerm: number, offset: number): void {
     const isNew = this.term < 0 && this.voters.version === 0
     if (isNew && metadataTerm >= JUMPED_MIN)
-      this.#beginJump({ lostSinceMs: this.#jumpOrigin.wallMs, term: metadataTerm, offset: 0 })
+      this.#beginJump({ lostSinceMs: this.#jumpOrigin.wallMs, term: metadataTerm, offset })
   }
 
   /** Notes that the records which complete the jump are committed. */

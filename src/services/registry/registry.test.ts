@@ -4,6 +4,7 @@
 import { expect, test, vi } from 'vitest'
 import { RegistryScene, recordWith } from '../../../test/support/registry-scene.ts'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { backUpHost, restoreHost } from '../../../test/support/simulated-restore.ts'
 import { JUMPED_MIN } from '../../base/counter-jump.ts'
 import { silentLogger } from '../../base/logger.ts'
 import { deleteTopics } from '../../client/topics.ts'
@@ -268,6 +269,16 @@ test('ids jump after the beginning of the topic was deleted', () =>
     const partition = cluster.brokers.get(scene.leader)!.context.cluster.partitions.require('_schemas', 0)
     await partition.deleteRecordsBefore(1, { ignoresPolicy: true })
     await restartAll(cluster)
+    expect((await scene.register(1, 'other', '"string"')).id).toBeGreaterThan(JUMPED_MIN)
+  }))
+
+test('ids jump after the restore of a backup from before the first schema', () =>
+  play(async scene => {
+    const { cluster } = scene
+    const backup = await backUpHost(cluster.hosts.get(1)!, ['/data'])
+    for (const host of cluster.hosts.values()) host.loseDisk()
+    await restoreHost(cluster.hosts.get(1)!, backup)
+    for (const nodeId of cluster.nodes) await cluster.start(nodeId)
     expect((await scene.register(1, 'other', '"string"')).id).toBeGreaterThan(JUMPED_MIN)
   }))
 
