@@ -58,7 +58,7 @@ export function openHousekeeping(options: HousekeepingOptions): Housekeeping {
     keyBytesMax: config.value('log.cleaner.dedupe.buffer.size'),
     floorOf: options.floorOf,
     isPaused: () => isCutOff() || !options.agreement.isOnEverywhere('log.cleaner.enable'),
-    hasOldGuards: () => options.cluster.metadata.featureLevel < FeatureLevel.GUARD_END_OFFSET,
+    hasOldGuards: () => hasOldGuards(options.cluster),
     isFull: root => space.refusalOf(root) !== undefined,
   })
   const space: DiskSpace = new DiskSpace({
@@ -94,6 +94,10 @@ export function openHousekeeping(options: HousekeepingOptions): Housekeeping {
   }
 }
 
+function hasOldGuards({ metadata }: Cluster): boolean {
+  return metadata.featureLevel < FeatureLevel.GUARD_END_OFFSET
+}
+
 function startRepairs(options: HousekeepingOptions): Pick<Housekeeping, 'scrubber' | 'repairs'> {
   const { config, cluster } = options
   const { quorum } = cluster
@@ -101,6 +105,7 @@ function startRepairs(options: HousekeepingOptions): Pick<Housekeeping, 'scrubbe
     ...options,
     intervalMs: config.value('loggerhead.scrub.interval.ms'),
     bytesPerSecond: config.value('loggerhead.scrub.bytes.per.second'),
+    hasOldGuards: () => hasOldGuards(cluster),
   })
   const onDamaged = (log: PartitionLog) => scrubber.prioritize(log)
   const repairs = new SegmentRepairs({

@@ -16,7 +16,7 @@ import {
 } from '../../../test/support/one-log.ts'
 import { readWhole } from '../../base/disk.ts'
 import { hasDeleteHorizon, lastOffsetOf } from '../../protocol/record-batch.ts'
-import { Guard } from '../log/guard.ts'
+import { endOffsetOf, Guard } from '../log/guard.ts'
 import type { LogSettings } from '../log/log-settings.ts'
 import { Segment } from '../log/segment.ts'
 import { segmentName } from '../log/segment-names.ts'
@@ -25,6 +25,7 @@ import { findLargestTimestamp, findOffsetAtTimestamp } from '../log/timestamp-se
 import { openSealedFile } from '../sealed-file.ts'
 import { checkDirectory } from './check.ts'
 import { repairPartition } from './repair.ts'
+import { repairCopy } from './restore-copy.ts'
 
 const DAY = 86_400_000
 const COMPACTED: Partial<LogSettings> = { isCompacted: true, isDeleted: false, minCleanableDirtyRatio: 0 }
@@ -475,6 +476,14 @@ describe('a segment that is missing after a compacted one', () => {
     )
     expect(await cut(0)).toMatchObject({ endOffset: 6 })
     expect(await Array.fromAsync(checkDirectory(disk, ROOT))).toEqual([])
+    expect(endOffsetOf(await readWhole(disk, `${FOLDER}/${segmentName(0, '.guard')}`))).toBe(6)
+  })
+
+  test('is accepted by the repair of a copy, whose guard would show the next loss', async () => {
+    const { disk, clock, close } = await openWithGap()
+    await close()
+    await repairCopy({ disk, clock, root: ROOT, isSurelyCopy: true })
+    expect(endOffsetOf(await readWhole(disk, `${FOLDER}/${segmentName(0, '.guard')}`))).toBe(7)
   })
 })
 

@@ -63,7 +63,7 @@ export interface CopiedLog {
    * New guards (files with checksums) for compacted segments, by base offset. They replace the copied guards,
    * which may have been copied at another moment than their segments.
    */
-  guards: Map<number, Buffer>
+  guards: Map<number, GuardBuilder>
   /**
    * The first invalid bytes that are real damage, and not a result of copying the files while the broker was
    * writing. Recovery reports this damage and takes the partition offline. Undefined if there is no damage.
@@ -289,7 +289,7 @@ class Survey {
       if (from >= to) return
       gaps.push({ from, to })
     }
-    guards.set(base, builder.format())
+    guards.set(base, builder)
   }
 
   /**

@@ -292,12 +292,12 @@ class Repair {
       const isLost = suffix === '.snapshot' ? baseOffset > end.offset : baseOffset > target
       if (isLost || isDerived || parsed.stage) await this.#disk.remove(`${this.#path}/${name}`)
     }
-    lostBytes += await this.#truncate(target, end.position, wasGuarded)
+    lostBytes += await this.#truncate(target, end, wasGuarded)
     await this.#disk.syncDirectory(this.#path)
     return lostBytes
   }
 
-  async #truncate(base: number, position: number, wasGuarded: boolean): Promise<number> {
+  async #truncate(base: number, { position, offset }: WalkEnd, wasGuarded: boolean): Promise<number> {
     const path = `${this.#path}/${segmentName(base, '.log')}`
     const size = await readSize(this.#disk, path)
     const file = await this.#disk.open(path, { mode: 'write' })
@@ -310,7 +310,7 @@ class Repair {
     if (wasGuarded && position > 0) {
       const builder = new GuardBuilder(base)
       builder.add(await readWhole(this.#disk, path))
-      await replaceFile(this.#disk, `${this.#path}/${segmentName(base, '.guard')}`, builder.format())
+      await replaceFile(this.#disk, `${this.#path}/${segmentName(base, '.guard')}`, builder.format(offset))
     } else if (wasGuarded) await this.#disk.remove(`${this.#path}/${segmentName(base, '.guard')}`)
     return size - position
   }

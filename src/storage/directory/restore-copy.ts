@@ -28,7 +28,7 @@ import { type CopiedLog, describeRanges, missingIn, type OffsetRange } from './c
 import { requireIdentity } from './data-folder.ts'
 import { isEngineFolder } from './engine-folder.ts'
 import { type OfflineDirectory, withDirectory } from './offline-directory.ts'
-import { REMAINS_FOLDER, settleCopy } from './settled-copy.ts'
+import { completeGuards, REMAINS_FOLDER, settleCopy } from './settled-copy.ts'
 
 export interface RestoredPartition {
   /** Name of the folder, such as `greetings-0`. */
@@ -183,6 +183,7 @@ async function settleAll(
     journalFiles: undefined,
     replicas,
   })
+  for (const [folder, log] of copied) await completeGuards(disk, `${root}/${folder}`, log)
   return copied
 }
 

@@ -2,10 +2,11 @@ import { expect, test } from 'vitest'
 import { SimulatedHost, Simulation } from '../../../test/simulation/simulation.ts'
 import { append, FOLDER, type OneLog, openOneLog, rollWith } from '../../../test/support/one-log.ts'
 import { pause } from '../../base/clock.ts'
-import { readWhole } from '../../base/disk.ts'
+import { readWhole, replaceFile } from '../../base/disk.ts'
 import { silentLogger } from '../../base/logger.ts'
 import type { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { RetentionClock } from '../../base/retention-clock.ts'
+import { endOffsetOf, GuardBuilder } from '../log/guard.ts'
 import { segmentName } from '../log/segment-names.ts'
 import { Cleaner } from './cleaner.ts'
 import { Scrubber } from './scrubber.ts'
@@ -125,3 +126,17 @@ test.each([
     expect(one.log.cleanedTo).toBe(15)
   }),
 )
+
+test('a guard of version 1 gets its end offset long before the next pass', () =>
+  play(async ({ open, wait }) => {
+    const first = await open()
+    await fill(first)
+    const segment = first.log.segments[1]!
+    const old = new GuardBuilder(segment.baseOffset)
+    old.add(await readWhole(first.disk, segment.path))
+    await replaceFile(first.disk, segment.file('.guard'), old.format())
+    await first.disk.syncDirectory(FOLDER)
+    const one = await open(first.disk)
+    await wait(100_000)
+    expect(endOffsetOf(await readWhole(one.disk, segment.file('.guard')))).toBe(6)
+  }))

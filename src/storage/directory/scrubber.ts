@@ -21,6 +21,8 @@ export interface ScrubberOptions {
   /** Time from the beginning of one pass to that of the next. With 0, nothing is scrubbed. */
   intervalMs: number
   bytesPerSecond: number
+  /** Returns whether guards must keep version 1, because the broker may go back to an older build. */
+  hasOldGuards?: () => boolean
 }
 
 /** Time from the start to the first look for work, and between two looks. */
@@ -40,6 +42,7 @@ export class Scrubber {
   #sleep: { timer: Timer; end: () => void; isIdle: boolean } | undefined
   readonly #progress = new Map<LogDirectory, ScrubProgress>()
   #wokeAt = 0
+  #upgradesGuard = false
   #isClosed = false
   /** Number of bytes that were read since the start. */
   bytes = 0
@@ -76,8 +79,19 @@ export class Scrubber {
     while (!this.#isClosed) {
       await this.#pause(this.#urgent.size > 0 ? 0 : Math.min(intervalMs, IDLE_MS), true)
       await this.#scrubUrgent()
+      if (!this.#upgradesGuard && !this.#options.hasOldGuards?.()) await this.#upgradeGuards()
       for (const directory of directories) if (this.#mayScrub(directory)) await this.#continuePass(directory)
     }
+  }
+
+  /** Does not wait for a pass, because the loss of a segment after a guard of version 1 goes unnoticed. */
+  async #upgradeGuards(): Promise<void> {
+    this.#upgradesGuard = true
+    for (const directory of this.#options.directories)
+      for (const log of directory.logs)
+        for (const segment of log.segments.slice(0, -1))
+          if (this.#mayScrub(directory) && (await segment.hasOpenEnd().catch(() => true)))
+            await this.#scrubSegment(directory, log, segment)
   }
 
   #mayScrub({ isOffline }: LogDirectory): boolean {
@@ -134,7 +148,13 @@ export class Scrubber {
   async #scrubSegment(directory: LogDirectory, log: PartitionLog, segment: Segment): Promise<void> {
     if (this.#isClosed || !isNeeded(log, segment) || log.damagedSegments.has(segment)) return
     try {
-      const damage = await verifySegment(log, directory.environment, segment, bytes => this.#throttle(bytes))
+      const damage = await verifySegment(
+        log,
+        directory.environment,
+        segment,
+        bytes => this.#throttle(bytes),
+        { upgradesGuard: this.#upgradesGuard },
+      )
       if (damage) log.damagedSegments.add(segment)
     } catch (error) {
       if (error instanceof SegmentGoneError || this.#isClosed || !log.isUsable) return

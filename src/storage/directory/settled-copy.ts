@@ -34,7 +34,8 @@ export async function settleCopy(disk: Disk, root: string, folder: string, log: 
   }
   if (log.aside.length > 0) await disk.syncDirectory(remains)
   if (log.cutAt !== undefined) await cut(disk, path, remains, log, log.cutAt)
-  for (const [segment, guard] of log.guards) {
+  for (const [segment, builder] of log.guards) {
+    const guard = builder.format()
     const file = `${path}/${segmentName(segment, '.guard')}`
     if (!(await readIfExists(disk, file))?.equals(guard)) await replaceFile(disk, file, guard)
   }
@@ -60,5 +61,16 @@ async function cut(
     await file.sync()
   } finally {
     await file.close()
+  }
+}
+
+/**
+ * Adds their end offsets to the guards that `settleCopy` has written. They then vouch for the gaps of the
+ * copy, so call this only when the checkpoint says whether the log is incomplete.
+ */
+export async function completeGuards(disk: Disk, path: string, log: CopiedLog): Promise<void> {
+  for (const [i, segment] of log.segments.entries()) {
+    const guard = log.guards.get(segment)?.format(log.segments[i + 1] ?? log.endOffset)
+    if (guard) await replaceFile(disk, `${path}/${segmentName(segment, '.guard')}`, guard)
   }
 }

@@ -58,3 +58,13 @@ export async function writeGuard({ disk }: LogEnvironment, segment: GuardedSegme
   }
   await replaceFile(disk, segment.file('.guard'), builder.format(segment.endOffset))
 }
+
+/** Warns if a guard that was written again accepts a gap after the last batch, which ends at `from`. */
+export function noteUnprovenGap({ logger }: LogEnvironment, segment: GuardedSegment, from: number): void {
+  const [file, to = from] = [segment.file('.guard'), segment.endOffset]
+  if (from >= to) return
+  logger.warn(
+    { event: 'gap-unproven', file, from, to },
+    `${file} did not say where its segment ends. The offsets ${from} to ${to - 1} now count as compacted, which is right unless a segment file was lost`,
+  )
+}

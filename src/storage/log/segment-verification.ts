@@ -11,6 +11,7 @@ import type { LogEnvironment } from './log-environment.ts'
 import { OffsetIndex } from './offset-index.ts'
 import type { PartitionLog } from './partition-log.ts'
 import { type Segment, SegmentGoneError } from './segment.ts'
+import { noteUnprovenGap } from './segment-guard.ts'
 import { findWrongEpoch, type WalkedBatch, walkSegment } from './segment-walk.ts'
 import { TimeIndex } from './time-index.ts'
 
@@ -43,18 +44,21 @@ const CHUNK_BYTES = 256 << 10
 
 /**
  * Returns the first damage in the part of a segment that has landed, or undefined if there is none. Throws
- * SegmentGoneError if the segment leaves the log in the meantime.
+ * SegmentGoneError if the segment leaves the log in the meantime. With `upgradesGuard`, a guard of version 1
+ * is written again with its end offset.
  */
 export async function verifySegment(
   log: PartitionLog,
-  { disk }: LogEnvironment,
+  environment: LogEnvironment,
   segment: Segment,
   pace: Pace,
+  { upgradesGuard = false } = {},
 ): Promise<SegmentDamage | undefined> {
   const to = landedEndOf(log, segment)
   const isSealed = segment !== log.active && !log.unsealed.some(one => one.segment === segment)
   await log.writeOut()
-  const indexes = isSealed ? await IndexCheck.open(disk, segment) : undefined
+  const indexes = isSealed ? await IndexCheck.open(environment.disk, segment) : undefined
+  let batchesEnd = segment.baseOffset
   const damage = await findFirstDamage(log, segment, {
     from: { position: 0, offset: segment.baseOffset },
     to,
@@ -62,23 +66,27 @@ export async function verifySegment(
       await pace(length)
       return segment.read(position, length)
     },
-    visit: batch => indexes?.visit(batch),
+    visit: batch => {
+      batchesEnd = lastOffsetOf(batch.buffer, batch.at) + 1
+      indexes?.visit(batch)
+    },
   })
   if (segment.isDeleted || log.isClosed) throw new SegmentGoneError(segment.path)
   if (damage || log.isPinned) return damage
-  if (indexes) await rebuildDerivedFiles(log, segment, indexes.isRight())
-  else if (segment === log.active && segment.lacksIndexes) log.roll() // only a closed segment gets new ones
-  return undefined
-}
-
-async function rebuildDerivedFiles(log: PartitionLog, segment: Segment, hasIndexes: boolean): Promise<void> {
-  const needsIndexes = !hasIndexes || segment.lacksIndexes
-  const needsGuard = await segment.hasDamagedGuard()
-  if (!needsIndexes && !needsGuard) return
+  if (!indexes) {
+    if (segment === log.active && segment.lacksIndexes) log.roll() // only a closed segment gets new ones
+    return undefined
+  }
+  const needsIndexes = !indexes.isRight() || segment.lacksIndexes
+  const needsGuard = await (upgradesGuard ? segment.hasOpenEnd() : segment.hasDamagedGuard())
+  if (!needsIndexes && !needsGuard) return undefined
   await log.takeTurn(async () => {
+    if (segment.isDeleted) return
     if (needsIndexes) await segment.restoreIndexes('an index does not match the batches')
     if (needsGuard) await segment.writeGuard()
+    if (needsGuard) noteUnprovenGap(environment, segment, batchesEnd)
   })
+  return undefined
 }
 
 /** Returns whether a segment belongs to a usable log, and has offsets that are not below the log start. */

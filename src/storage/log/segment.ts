@@ -272,6 +272,11 @@ export class Segment {
     return guard ? Math.max(offset, guard.endOffset ?? Infinity) : offset
   }
 
+  /** Returns whether the segment has a guard that does not say where the next one begins. */
+  async hasOpenEnd(): Promise<boolean> {
+    return (await this.expectedEnd(this.baseOffset)) === Infinity
+  }
+
   async hasDamagedGuard(): Promise<boolean> {
     return (await this.#findGuard())?.blockCount === 0 && this.sizeBytes > 0
   }

@@ -27,6 +27,7 @@ import { type ProducerEntry, parseProducerSnapshot, withoutEnded } from '../prod
 import { ProducerState } from '../producers/producer-state.ts'
 import type { ReplicaCheckpoint } from '../replica-checkpoint.ts'
 import type { Segment } from '../segment.ts'
+import { noteUnprovenGap } from '../segment-guard.ts'
 import { parseSegmentName, segmentName } from '../segment-names.ts'
 import type { Place } from './known-place.ts'
 import { LogRefusedError } from './log-refused-error.ts'
@@ -171,11 +172,14 @@ export async function restoreGuards(
   for (const segment of segments.slice(0, -1)) {
     const name = segmentName(segment.baseOffset, '.guard')
     if (segment.baseOffset >= cleanedTo || names.includes(name)) continue
+    let batchesEnd = segment.baseOffset
     for await (const { buffer, at, position } of segment.batches()) {
       const damage = findDamage(buffer, at, buffer.length)
       if (damage) throw new CorruptionError(segment.path, position, damage)
+      batchesEnd = lastOffsetOf(buffer, at) + 1
     }
     await segment.writeGuard()
+    noteUnprovenGap(environment, segment, batchesEnd)
     noteRestored(environment, segment.file('.guard'))
   }
 }
