@@ -70,6 +70,8 @@ export interface DiskSpace {
 }
 
 export interface Disk {
+  /** Set if a sync does not make data durable: the disk is only memory, or it skips its syncs. */
+  readonly durability?: 'none' | 'unsynced' | undefined
   /**
    * Whether a sync is in progress. During a sync, the file system may block all writes, including writes to
    * other files.

@@ -76,10 +76,13 @@ import { RebalanceTimes } from './metrics/group-metrics.ts'
 import { type HealthCheck, healthOf } from './metrics/health.ts'
 import { loadMeter } from './metrics/load-meter.ts'
 import { LoopWatch } from './metrics/loop-watch.ts'
+import { OvertakenGroups } from './metrics/overtaken-groups.ts'
+import { RecentLosses } from './metrics/recent-losses.ts'
 import { registerRemoteMetrics } from './metrics/remote-metrics.ts'
 import { openThrottle } from './quotas/throttle.ts'
 import { reportAssignment } from './replica-assignment.ts'
 import { AckDeadlines } from './requests/ack-deadlines.ts'
+import { Leaders } from './requests/broker-request.ts'
 import { advertisedApis, Dispatcher } from './requests/dispatch.ts'
 import { askController } from './requests/forward.ts'
 import { serveAsBroker, serveOtherBrokers } from './requests/forwarded-request.ts'
@@ -209,6 +212,7 @@ interface Start extends StartOptions {
   reportFailure: (error: Error) => void
   topicTable: TopicTable
   limitHits: LimitHits
+  losses: RecentLosses
   rebalances: RebalanceTimes
   limiter: ConnectionLimiter
   /** Undefined until they are open. */
@@ -235,8 +239,11 @@ export async function startBroker(options: StartOptions): Promise<Broker> {
   const descriptors = descriptorsOf(options, () => start.directories)
   const tlsMemoryBytes = () =>
     certificates.hasTlsClients && !config.isGiven('max.connections') ? options.host.memoryBytesMax : Infinity
+  const losses = new RecentLosses(logger, clock)
   const start: Start = {
     ...options,
+    logger: losses.logger,
+    losses,
     certificates,
     stops: [() => certificates.close()],
     reportFailure,
@@ -286,10 +293,13 @@ async function openBroker(start: Start, failed: Promise<Error>, close: () => Pro
   const allowsFaults = start.isEmbedded === true || start.config.value('loggerhead.dev')
   const metrics = registerMetrics(start, storage, cluster, context, open)
   const { server } = open
+  const overtaken = new OvertakenGroups(context, new Leaders(context.cluster, serveOwn))
+  start.stops.push(() => overtaken.close())
   const health = () =>
-    healthOf({ server, readiness, ...context }).concat(
+    healthOf({ server, readiness, overtaken, disk: start.disk, ...context }).concat(
       ...[tiering, start.certificates, start.extensions].map(part => part?.health() ?? []),
     )
+  context.health = health
   return {
     listeners: server.addresses,
     clusterId: context.cluster.clusterId,
@@ -530,6 +540,8 @@ function contextOf(
     serviceMemory: clientMemory(1 / 2),
     throttle: openThrottle(start, cluster.metadata.clientQuotas, () => housekeeping.space.throttleMs),
     subscriptions: start.extensions?.subscriptions,
+    losses: start.losses,
+    health: () => [],
     remote: undefined,
     interceptor: undefined,
     consumerObserver: undefined,

@@ -35,6 +35,7 @@ import type { StateMachines } from './internal-topics/state-machines.ts'
 import type { KeyCounter } from './key-counter.ts'
 import type { KeyValueStore } from './kv/key-value-store.ts'
 import type { Users } from './logins/users.ts'
+import type { RecentLosses } from './metrics/recent-losses.ts'
 import type { Throttle } from './quotas/throttle.ts'
 import type { AckDeadlines } from './requests/ack-deadlines.ts'
 import type { LimitHits } from './requests/limit-hits.ts'
@@ -112,6 +113,9 @@ export interface BrokerContext {
   readonly serviceMemory: ClientMemory
   /** Undefined in a broker without services. */
   readonly subscriptions: SubscriptionStates | undefined
+  readonly losses: RecentLosses
+  /** Returns the checks of `/health/ready`. There are none until the broker has started. */
+  health: () => readonly { readonly name: string; readonly reason?: string }[]
   /** Undefined until tiered storage is loaded. */
   remote: RemoteStorage | undefined
   /** An object that can answer requests in place of their handlers. Tests use it to inject errors. */

@@ -110,7 +110,7 @@ export async function readHealth(client: KafkaClient): Promise<ClusterHealth> {
     offline.filter(id => inSync.includes(id) && isReached(id)).map(broker => ({ broker, partition })),
   )
   const controller = quorum?.leader ?? client.view.controllerId
-  const { fullDisks, storeWarnings } = await readStorage(client, nodes)
+  const { fullDisks, brokerWarnings } = await readStorage(client, nodes)
   const twins = await findTwins(client, nodes)
   const problems = [unreachable, brokenLinks, leaderless, short, lagging, damaged, fullDisks, twins].flat()
   const hosts = await readHosts(client, nodes)
@@ -124,7 +124,7 @@ export async function readHealth(client: KafkaClient): Promise<ClusterHealth> {
     controller,
     brokers: nodes.map(({ nodeId }) => nodeId),
     survives: quorum || controller < 0 ? survives : null,
-    warnings: [...storeWarnings, ...voterWarnings(voters, hosts), ...replicaWarnings(topics, hosts)],
+    warnings: [...brokerWarnings, ...voterWarnings(voters, hosts), ...replicaWarnings(topics, hosts)],
     unreachable,
     brokenLinks,
     leaderless: leaderless.map(({ name }) => name),
@@ -148,10 +148,10 @@ export async function readControllers(
   return members.filter(({ id }) => !brokers.some(({ nodeId }) => nodeId === id))
 }
 
-/** Returns the full disks, and the problems that producers do not notice, such as those of the store. */
+/** Returns the full disks, and the warnings of all brokers. Equal ones share a line. */
 async function readStorage(client: KafkaClient, nodes: readonly SeenNode[]) {
   const asked = nodes.map(async ({ nodeId: broker, isReached }) => {
-    const fine = { broker, full: [] as string[], remoteProblem: '', warnings: [] }
+    const fine = { broker, full: [] as string[], warnings: [] }
     try {
       return { ...fine, ...(isReached ? await storageProblemsOn(client, broker) : undefined) }
     } catch (error) {
@@ -161,11 +161,12 @@ async function readStorage(client: KafkaClient, nodes: readonly SeenNode[]) {
   })
   const all = await Promise.all(asked)
   const fullDisks = all.flatMap(({ broker, full }) => full.map(directory => ({ broker, directory })))
-  const storeWarnings = [...Map.groupBy(all, one => one.remoteProblem)].flatMap(([problem, brokers]) =>
-    problem ? `tiered storage on broker ${brokers.map(({ broker }) => broker).join(', ')}: ${problem}` : [],
+  const found = all.flatMap(({ broker, warnings }) => warnings.map(warning => ({ ...warning, broker })))
+  const brokerWarnings = Array.from(
+    Map.groupBy(found, ({ name, reason }) => `${name} ${reason}`).values(),
+    same => `${same[0]!.name} on broker ${same.map(({ broker }) => broker).join(', ')}: ${same[0]!.reason}`,
   )
-  storeWarnings.push(...new Set(all.flatMap(one => one.warnings)))
-  return { fullDisks, storeWarnings }
+  return { fullDisks, brokerWarnings }
 }
 
 /** Asks every broker, because perhaps only one has an address of the other cluster in its settings. */

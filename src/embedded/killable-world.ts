@@ -327,8 +327,10 @@ class LifeDisk implements Disk {
   readonly #life: Life
   readonly #disk: Disk
   readonly offload?: NonNullable<Disk['offload']>
+  readonly durability: Disk['durability']
 
   constructor(life: Life, disk: Disk) {
+    this.durability = disk.durability
     this.#life = life
     this.#disk = disk
     if (!disk.offload) return

@@ -9,7 +9,7 @@ import { HttpError, type HttpRequest } from '../base/http/http.ts'
 import { CERTIFICATE_SUBJECT } from '../base/rpc.ts'
 import type { Broker } from '../broker/broker.ts'
 import { ANONYMOUS, type BrokerContext } from '../broker/context.ts'
-import { admissionOf, userOfCertificate } from '../broker/logins/admission.ts'
+import { admissionOf, admissionPolicyOf, userOfCertificate } from '../broker/logins/admission.ts'
 import type { Account } from '../broker/logins/users.ts'
 import { CLUSTER_NAME, Operation, ResourceType } from '../security/acl.ts'
 import { sourceOfUser, unstoredUserId } from '../security/credentials.ts'
@@ -133,4 +133,23 @@ export async function authorizeMetrics(
   if (authorizer.allows(client, ...right)) return
   authorizer.noteRefusal(client, ...right)
   throw new HttpError(json(403, { error: `${client.user} has no right to describe the cluster` }))
+}
+
+/**
+ * Returns whether a client may read the reasons of health checks, which name topics, groups and keys. It
+ * needs the right to the metrics, and a login if the listeners demand one.
+ */
+export async function mayReadReasons(request: Credentials, broker: Broker): Promise<boolean> {
+  const { context } = broker
+  const { authorizer, config } = context
+  if (config.value('loggerhead.http.metrics.public')) return true
+  try {
+    if (authorizer) await authorizeMetrics(request, context)
+    else if (config.listeners.length > 0 && admissionPolicyOf(context).isProtected)
+      await authenticateAsListener(request, broker, 'http')
+    return true
+  } catch (error) {
+    if (error instanceof HttpError) return false
+    throw error
+  }
 }

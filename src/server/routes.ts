@@ -8,7 +8,7 @@
  * A service may answer further paths; see `PortDescription.healthPaths` and `ServiceDefinition.httpPaths`.
  */
 import type { HttpHandler, HttpRequest, HttpResponse } from '../base/http/http.ts'
-import type { HealthCheck } from '../broker/metrics/health.ts'
+import { type HealthCheck, withoutReasons } from '../broker/metrics/health.ts'
 import { json, router } from '../services/router.ts'
 
 /** The health of a broker. */
@@ -27,6 +27,7 @@ export interface Sources {
   metrics(): Promise<string> | undefined
   /** Throws an `HttpError` if the client may not read the metrics. */
   authorize(request: HttpRequest): Promise<void>
+  mayReadReasons(request: HttpRequest): Promise<boolean>
   /** Returns the response of the service that has the path. Returns undefined if none has it. */
   askService(request: HttpRequest): Promise<HttpResponse> | undefined
 }
@@ -42,9 +43,10 @@ export function healthRoutes(sources: Sources): HttpHandler {
       const { status, isLive } = sources.health()
       return json(isLive ? 200 : 503, { status })
     },
-    async 'GET /health/ready'() {
+    async 'GET /health/ready'(request) {
       const { status, isReady, checks } = sources.health()
-      return json(isReady ? 200 : 503, { status, checks })
+      const isHidden = checks.some(({ reason }) => reason) && !(await sources.mayReadReasons(request))
+      return json(isReady ? 200 : 503, { status, checks: isHidden ? withoutReasons(checks) : checks })
     },
     async 'GET /metrics'(request) {
       await sources.authorize(request)

@@ -305,7 +305,7 @@ test('a port with TLS but without a certificate prevents the start', async () =>
   await expect(store).rejects.toThrow('loggerhead.kv.listeners needs TLS: there is no certificate')
 })
 
-test('with access rules, only users who may describe the cluster read the metrics', async () => {
+test('with access rules, only users who may describe the cluster read metrics and warnings', async () => {
   const { served } = await start({
     'loggerhead.http.port': 0,
     'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
@@ -326,6 +326,12 @@ test('with access rules, only users who may describe the cluster read the metric
   expect(await statusOf('/metrics', 'bob:pw')).toBe(403)
   expect(await statusOf('/metrics', 'admin:pw')).toBe(200)
   expect([await statusOf('/health/live'), await statusOf('/health/ready')]).toEqual([200, 200])
+  served.broker.context.logger.warn({ event: 'records-lost' }, 'payroll-0')
+  const namesTopic = async (login: string) => {
+    const headers = login ? { authorization: `Basic ${btoa(login)}` } : {}
+    return (await (await fetch(`${urlOf(served)}/health/ready`, { headers })).text()).includes('payroll')
+  }
+  expect(await Promise.all(['', 'bob:pw', 'admin:pw'].map(namesTopic))).toEqual([false, false, true])
   await served.close()
 })
 

@@ -25,7 +25,7 @@ import { SERVICES } from '../services/index.ts'
 import type { OutageControl } from '../services/outages.ts'
 import { json } from '../services/router.ts'
 import type { PastTopics, Service, ServiceDefinition } from '../services/service.ts'
-import { authorizeMetrics } from './authentication.ts'
+import { authorizeMetrics, mayReadReasons } from './authentication.ts'
 import { hostNamesOf } from './cross-site.ts'
 import { consoleModeOf, openHealthPort } from './health-port.ts'
 import { HostedService } from './hosted-service.ts'
@@ -125,7 +125,7 @@ export async function startServedBroker(options: ServedBrokerOptions): Promise<S
       http: healthPort?.addresses ?? [],
       ports: addressesOf(services),
       monitor: metrics,
-      ...accessTo(services),
+      ...accessTo(services, broker),
       async close() {
         phase.isStopping = true
         await closeServices()
@@ -154,13 +154,17 @@ function addressesOf(services: readonly HostedService[]): ServedBroker['ports'] 
   return Object.fromEntries(services.flatMap(({ port, addresses }) => (port ? [[port.name, addresses]] : [])))
 }
 
-function accessTo(services: HostedService[]): Pick<ServedBroker, 'service' | 'blobLogs' | 'resetServices'> {
+function accessTo(
+  services: HostedService[],
+  { context }: Broker,
+): Pick<ServedBroker, 'service' | 'blobLogs' | 'resetServices'> {
   const find = (name: string) => services.find(({ definition }) => definition.name === name)!
   return {
     service: name => find(name).require(),
     blobLogs: name => find(name).blobLogs(),
     async resetServices() {
       await Promise.all(services.map(service => service.reset()))
+      context.losses.clear()
     },
   }
 }
@@ -290,6 +294,10 @@ class Phase implements Sources {
 
   async authorize(request: HttpRequest): Promise<void> {
     if (this.#broker) await authorizeMetrics(request, this.#broker.context)
+  }
+
+  async mayReadReasons(request: HttpRequest): Promise<boolean> {
+    return !this.#broker || mayReadReasons(request, this.#broker)
   }
 
   askService(request: HttpRequest): Promise<HttpResponse> | undefined {

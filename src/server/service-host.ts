@@ -57,6 +57,7 @@ export function serviceHostOf(
       addressesOf(broker, shared.httpPorts(), shared.ipAddresses()),
     ),
     insight: broker.insight,
+    logger: context.logger,
     audit: context.audit,
     turnBudget: new TurnQueue(context.clock),
     allowsFaults: broker.allowsFaults,

@@ -78,7 +78,10 @@ test('a broker that joins without the retention of the others deletes nothing, a
       'log.retention.hours=-1 on brokers 1, 2, 3, but log.retention.hours=168 on broker 4.',
     )
     const { healthy, warnings } = await readHealth(cluster.client)
-    expect([healthy, warnings.filter(text => text === reasonOf(scene)).length]).toEqual([true, 1])
+    expect([healthy, warnings.filter(text => text.endsWith(`: ${reasonOf(scene)}`)).length]).toEqual([
+      true,
+      1,
+    ])
     await restart(cluster, 4, { 'log.retention.hours': 168, 'log.retention.ms': -1 })
     expect(reasonOf(scene)).toBeUndefined()
   }))

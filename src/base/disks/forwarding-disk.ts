@@ -15,6 +15,10 @@ export class ForwardingDisk implements Disk {
     return this.#disk.isSyncing
   }
 
+  get durability(): Disk['durability'] {
+    return this.#disk.durability
+  }
+
   get isHeld(): boolean {
     return this.#disk.isHeld ?? false
   }

@@ -83,6 +83,7 @@ export class MemoryDisk implements Disk {
   /** The files that are open on this disk. */
   readonly openFiles = new Set<File>()
 
+  readonly durability: Disk['durability']
   readonly #options: MemoryDiskOptions
   readonly #root: FolderNode
   readonly #faults = new DiskFaults()
@@ -95,6 +96,7 @@ export class MemoryDisk implements Disk {
 
   constructor(options: MemoryDiskOptions = {}, root?: FolderNode) {
     this.#options = options
+    this.durability = options.crashable === false ? 'none' : undefined
     this.quotaBytes = options.quotaBytes ?? Number.POSITIVE_INFINITY
     this.#root = root ?? new FolderNode(options.crashable ?? true)
     this.#host = {

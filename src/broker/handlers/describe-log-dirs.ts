@@ -13,7 +13,6 @@
  * how many different keys the topics have.
  */
 import type { Cluster } from '../../cluster/cluster.ts'
-import { findLosses } from '../../cluster/partitions/loss-record.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { DescribeLogDirs } from '../../protocol/messages/describe-log-dirs.ts'
 import type { RequestOf, ResponseOf } from '../../protocol/schema.ts'
@@ -29,18 +28,11 @@ export const describeLogDirs = handler(DescribeLogDirs, {
     const replicas = replicasOf(broker.cluster, isWanted)
     const results = broker.directories.map(directory => describe(directory, replicas, broker))
     if (keysTimeoutMs > 0) return withKeys(results, keysTimeoutMs, broker, session)
-    const losses = findLosses(broker.cluster.partitions)
-    const journals = broker.directories.map(
-      ({ problem }) => problem && `broker ${broker.cluster.nodeId}: ${problem}`,
+    // Only `cluster health` wants them, and it asks for no topic.
+    const warnings = (topics?.length === 0 ? broker.health() : []).flatMap(({ name, reason }) =>
+      reason ? { name, reason: reason.slice(0, PROBLEM_LENGTH_MAX) } : [],
     )
-    const warnings = [
-      broker.agreement.problem,
-      broker.time.problem,
-      broker.cluster.folderDoubt,
-      losses,
-      ...journals,
-    ].flatMap(text => text?.slice(0, PROBLEM_LENGTH_MAX) ?? [])
-    return { results, warnings, remoteProblem: broker.remote?.problem?.slice(0, PROBLEM_LENGTH_MAX) ?? '' }
+    return { results, warnings }
   },
 })
 

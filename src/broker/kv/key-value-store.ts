@@ -46,6 +46,11 @@ export class KeyValueStore {
     peers.handle(PeerMethod.CHANGE_KV_ACCESS, async ({ body }) => (await this.#load()).accounts.serve(body))
   }
 
+  /** The warning for health, if there is one. */
+  get problem(): string | undefined {
+    return this.#running?.problem
+  }
+
   /** The state of the store in numbers. Undefined until it is open. */
   get stats(): StoreStats | undefined {
     return this.#running?.stats

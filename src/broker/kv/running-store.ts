@@ -97,6 +97,11 @@ export class RunningStore implements KvNode {
     return this.#options.cluster.metadata.findTopic(KV_TOPIC) !== undefined
   }
 
+  /** The warning for health, if there is one. */
+  get problem(): string | undefined {
+    return this.#regions?.problem
+  }
+
   /** The state of the store in numbers. Undefined until it is open. */
   get stats(): StoreStats | undefined {
     return this.replica && statsOf(this.replica.store)

@@ -1,19 +1,24 @@
 /**
- * Checks whether a broker is ready to serve clients.
+ * Checks whether a broker is ready to serve clients, and collects its warnings. `/health/ready`,
+ * `loggerhead cluster health` and the console all show this list. It reads only memory.
  *
  * A node of a cluster is ready when it knows a controller, has replayed its own registration, and has caught
  * up since its start (`cluster/readiness`). Partitions that lose their leader are reported, but they do not
  * make the node unready: it may well serve the others, and no other node could serve these either.
  */
 
+import type { Disk } from '../../base/disk.ts'
 import type { RetentionClock } from '../../base/retention-clock.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
+import { HEALTHY_DISK, isWorse } from '../../cluster/leadership/disk-state.ts'
 import { findLosses } from '../../cluster/partitions/loss-record.ts'
 import type { Readiness } from '../../cluster/readiness.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
+import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import type { Server } from '../connections/server.ts'
+import type { DiskSpace } from '../disk-space.ts'
 import type { SettingsAgreement } from '../settings/agreement.ts'
-import type { Sharing } from '../sharing/open-sharing.ts'
+import type { RecentLosses } from './recent-losses.ts'
 
 /**
  * A condition that must be met before the broker is ready. If it is not met, `reason` says why. A condition
@@ -55,40 +60,73 @@ export interface HealthParts extends BrokerParts {
   clusterHealth: ClusterHealth | undefined
 }
 
-export function healthOf(
-  parts: BrokerParts & ClusterParts & { directories: readonly LogDirectory[]; sharing: Sharing },
-): readonly HealthCheck[] {
+interface WarningParts extends ClusterParts {
+  directories: readonly LogDirectory[]
+  disk: Disk
+  space: DiskSpace
+  losses: RecentLosses
+  store: { readonly problem: string | undefined }
+  overtaken: { readonly problem: string | undefined }
+}
+
+export function healthOf(parts: BrokerParts & WarningParts): readonly HealthCheck[] {
   return [
     ...checksOf({ ...parts, clusterHealth: clusterHealthOf(parts) }),
-    ...damageChecks(parts.directories),
-    ...journalChecks(parts.directories),
-    ...warning('records', findLosses(parts.cluster.partitions)),
-    ...warning('cluster id', parts.cluster.quorum?.twins.problem),
-    ...warning('settings', parts.agreement.problem),
-    ...warning('data folder', parts.cluster.folderDoubt),
-    ...warning('clock', parts.time.problem),
-    ...warning('queues', parts.sharing.queues.recentLoss),
+    ...warningsOf(parts).flatMap(([name, reason]) => (reason ? { name, ok: true, reason } : [])),
   ]
 }
 
-/** Reports a problem with which the broker stays ready, so that a rollout can go on and fix it. */
-function warning(name: string, reason: string | undefined): HealthCheck[] {
-  return reason === undefined ? [] : [{ name, ok: true, reason }]
+/** Returns the checks for a client that may not describe the cluster. Reasons name topics and groups. */
+export function withoutReasons(checks: readonly HealthCheck[]): HealthCheck[] {
+  const reason = 'for the reason, log in as a user who may describe the cluster'
+  return checks.map(check => (check.reason ? { ...check, reason } : check))
 }
 
-function journalChecks(directories: readonly LogDirectory[]): HealthCheck[] {
-  return warning('journal', directories.find(({ problem }) => problem)?.problem)
+/** Lists the problems with which the broker stays ready, so that a rollout can go on and fix them. */
+function warningsOf(parts: WarningParts): [name: string, reason: string | undefined][] {
+  const { cluster, directories, space } = parts
+  const damaged = namesOfLogs(directories, log => !log.damagedSegments.isEmpty)
+  return [
+    ['segments', damaged && `damaged and not repaired yet: ${damaged}`],
+    ['journal', directories.find(({ problem }) => problem)?.problem],
+    ['records', findLosses(cluster.partitions)],
+    ['cluster id', cluster.quorum?.twins.problem],
+    ['settings', parts.agreement.problem],
+    ['data folder', cluster.folderDoubt],
+    ['clock', parts.time.problem],
+    ['disk space', directories.flatMap(({ root }) => space.refusalOf(root) ?? []).join('; ')],
+    ['disk speed', directories.flatMap(directory => findSlowness(directory) ?? []).join('; ')],
+    ['syncs', findUnsynced(parts)],
+    ['regions', parts.store.problem],
+    ['groups', parts.overtaken.problem],
+    ...parts.losses.warnings,
+  ]
 }
 
-/** Damaged segments do not make a broker unready. It serves all other records. */
-function damageChecks(directories: readonly LogDirectory[]): HealthCheck[] {
-  const names = directories.flatMap(({ logs }) =>
-    [...logs].flatMap(log => (log.damagedSegments.isEmpty ? [] : log.folder)),
+function findSlowness({ root, journal: { syncMs } }: LogDirectory): string | undefined {
+  const isSlow = isWorse({ isFull: false, syncMs }, HEALTHY_DISK)
+  return isSlow ? `${root} takes about ${Math.round(syncMs)} ms for a write` : undefined
+}
+
+function findUnsynced({ disk, directories }: WarningParts): string | undefined {
+  if (disk.durability === 'none') return undefined
+  const logs =
+    disk.durability === 'unsynced'
+      ? 'all partitions'
+      : namesOfLogs(directories, log => log.settings.syncEveryRecords > 1)
+  return (
+    logs &&
+    `a power failure loses acknowledged records of ${logs}, because of development mode or flush.messages`
   )
-  if (names.length === 0) return []
-  const more = names.length > NAMES_MAX ? ` and ${names.length - NAMES_MAX} more` : ''
-  const reason = `damaged and not repaired yet: ${names.slice(0, NAMES_MAX).join(', ')}${more}`
-  return [{ name: 'segments', ok: true, reason }]
+}
+
+/** Names the first logs that pass a test. Returns an empty text if none does. */
+function namesOfLogs(directories: readonly LogDirectory[], isMeant: (log: PartitionLog) => boolean): string {
+  const names: string[] = []
+  let count = 0
+  for (const { logs } of directories)
+    for (const log of logs) if (isMeant(log) && count++ < NAMES_MAX) names.push(log.folder)
+  return names.join(', ') + (count > NAMES_MAX ? ` and ${count - NAMES_MAX} more` : '')
 }
 
 export function checksOf({

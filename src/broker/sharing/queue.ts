@@ -39,8 +39,6 @@ export interface QueueWorld {
   readonly deadLetters: DeadLetters
   /** Counts the delivered and unfinished records of all queues. */
   addUnfinished(records: number): void
-  /** Tells health that unfinished records were deleted. */
-  noteLoss(topicId: string, text: string): void
   onEnd(queue: Queue): void
 }
 
@@ -412,11 +410,10 @@ export class Queue implements Sleeper, LetterSource {
   }
 
   #logGivenUp(cause: GivenUp['cause'], records: number, offsets: string): void {
-    const { topic, topicId, index: partition } = this.partition
+    const { topic, index: partition } = this.partition
     const { event, why } = CAUSES[cause]
     const text = `${this.#name} gives up the records at ${offsets}: ${why}`
     this.#world.logger.warn({ event, group: this.groupId, topic, partition, records, offsets }, text)
-    if (cause === 'deleted') this.#world.noteLoss(topicId, text)
   }
 
   get #name(): string {

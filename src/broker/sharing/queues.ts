@@ -35,8 +35,6 @@ const SMALL_WINDOW = 20
 /** The windows have their own size again when this part of the limit is in use. */
 const RESUME_RATIO = 0.75
 const IDLE_GROUPS_MAX = 1_000
-/** The time for which health reports a loss. */
-const WARNING_MS = 3_600_000
 
 export class Queues {
   readonly groups = new Map<string, LoadedGroup>()
@@ -48,7 +46,6 @@ export class Queues {
   /** A queue counts for the user whose fetch has loaded it. */
   readonly #owners = new Map<Queue, Owner>()
   readonly #quota = new OwnerQuota()
-  #loss: { readonly topicId: string; readonly text: string; readonly untilMs: number } | undefined
   #unfinished = 0
   #isFull = false
   #isClosed = false
@@ -64,9 +61,6 @@ export class Queues {
       deadLetters,
       deadlines,
       addUnfinished: records => this.#addUnfinished(records),
-      noteLoss: (topicId, text) => {
-        this.#loss = { topicId, text, untilMs: clock.mono() + WARNING_MS }
-      },
       onEnd: one => this.#remove(one),
     }
     const resign = (partition: Partition) => this.#endAll(partition, new KafkaError('NOT_LEADER_OR_FOLLOWER'))
@@ -75,7 +69,6 @@ export class Queues {
     cluster.onTopicDeleted.subscribe(({ topicId }) => {
       for (const partition of this.#byPartition.keys())
         if (partition.topicId === topicId) this.#endAll(partition, new KafkaError('UNKNOWN_TOPIC_ID'))
-      if (this.#loss?.topicId === topicId) this.#loss = undefined
     })
     options.agreement.onChange.subscribe(() => this.#refreshAll())
     cluster.onConfigsChanged.subscribe((type, name) => {
@@ -91,11 +84,6 @@ export class Queues {
   /** The number of delivered and unfinished records in all queues. */
   get unfinished(): number {
     return this.#unfinished
-  }
-
-  /** Describes the latest deletion of unfinished records, if there was one in the last hour. */
-  get recentLoss(): string | undefined {
-    return this.#loss && this.#options.clock.mono() < this.#loss.untilMs ? this.#loss.text : undefined
   }
 
   settingsOf(groupId: string): QueueSettings {

@@ -82,18 +82,18 @@ export async function sizesOn(
   return sizesOf(answer.results.flatMap(directory => directory.topics))
 }
 
-/** Returns the full log directories of a broker, and its problem with tiered storage or an empty text. */
+/** Returns the full log directories of a broker, and the warnings of its health checks. */
 export async function storageProblemsOn(
   client: KafkaClient,
   nodeId: number,
-): Promise<{ full: string[]; remoteProblem: string; warnings: readonly string[] } | undefined> {
+): Promise<{ full: string[]; warnings: readonly Record<'name' | 'reason', string>[] } | undefined> {
   const connection = await client.toBroker(nodeId)
   if (!connection.supports(DescribeLogDirs)) return undefined
-  const { results, remoteProblem, warnings } = await connection.request(DescribeLogDirs, {
+  const { results, warnings } = await connection.request(DescribeLogDirs, {
     topics: [],
     keysTimeoutMs: 0,
   })
-  return { full: results.flatMap(({ logDir, isFull }) => (isFull ? logDir : [])), remoteProblem, warnings }
+  return { full: results.flatMap(({ logDir, isFull }) => (isFull ? logDir : [])), warnings }
 }
 
 /** A log directory of a broker. */

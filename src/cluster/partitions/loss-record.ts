@@ -18,6 +18,7 @@ const DESCRIBED_MAX = 5
 
 /** Describes the first losses that no operator has accepted, if there are any. */
 export function findLosses(partitions: Iterable<{ readonly loss: string | undefined }>): string | undefined {
-  const losses = [...partitions].flatMap(({ loss }) => loss ?? [])
-  return losses.slice(0, DESCRIBED_MAX).join('; ') || undefined
+  const losses: string[] = []
+  for (const { loss } of partitions) if (loss && losses.push(loss) === DESCRIBED_MAX) break
+  return losses.join('; ') || undefined
 }

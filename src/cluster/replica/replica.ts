@@ -441,6 +441,13 @@ export class Replica {
 
   /** Notes that the records which complete the jump are committed. */
   endJump(): void {
+    const { folder: partition } = this.log
+    // A follower has got its records back from the leader.
+    if (this.#jump?.isIncomplete && this.isLeader)
+      this.#directory.environment.logger.warn(
+        { event: 'records-lost', partition },
+        `${partition} may lack acknowledged records, after a repair, a forced recovery, or a start on an old or incomplete copy. The log has the event records-lost for each such partition`,
+      )
     this.#jump = undefined
     this.#directory.catalogue.changeJump(this.identity, null).catch(() => {}) // a second jump does no harm
   }

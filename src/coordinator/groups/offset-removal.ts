@@ -214,7 +214,8 @@ async function expireGroup(
     // not expire, so each offset is checked again.
     const going = expired.filter(isGoing)
     const aged = going.filter(offset => !isLeftover(offset, topics))
-    if (aged.length > 0) partition.logger.warn({ group: id, partitions: aged.length }, EXPIRED)
+    if (aged.length > 0)
+      partition.logger.warn({ event: 'offsets-expired', group: id, partitions: aged.length }, EXPIRED)
     const tombstones: KeyedRecord[] = going.map(offset => tombstone(group.id, offset))
     const isLeft =
       kept > 0 ||

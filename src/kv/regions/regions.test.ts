@@ -192,6 +192,19 @@ test('a region that has lost its log gets its span back, and the others keep the
   expect((await world.finish(contentsOf(world.store))).map(line => line[0])).toEqual(['a', 'i', 'q'])
 })
 
+test('health names a region whose keys differ from the map', () =>
+  playSplit(async (_, cluster) => {
+    const brokers = [...cluster.brokers.values()]
+    const warnings = () => brokers.flatMap(one => one.health()).filter(({ name }) => name === 'regions')
+    await cluster.pause(31_000)
+    expect(warnings()).toEqual([])
+    const opened = await Promise.all(brokers.map(({ context }) => context.store.open()))
+    for (const store of opened)
+      Object.assign(store.routing.serverOf(1)!.region.machine.shard!, { owned: ALL_KEYS })
+    await cluster.pause(31_000)
+    expect(warnings()).toMatchObject([{ reason: expect.stringContaining('region 1 differ') }])
+  }))
+
 test('the quota counts the writes of each region for that region only', () =>
   playSplit(
     async store => {

@@ -33,6 +33,7 @@ export interface RegionsOptions extends Omit<OperationsOptions, 'commits'> {
 }
 
 const POLICY_MS = 1_000
+const COMPARE_MS = 15_000
 
 export class Regions {
   readonly router: Router
@@ -45,6 +46,8 @@ export class Regions {
   #policy = new Policy()
   readonly #timers = new Set<Timer>()
   #hasRounds = false
+  /** The regions that differed from the map at the last comparison, and those that did at the last two. */
+  #differing = { once: [] as number[], twice: [] as number[] }
 
   constructor(options: RegionsOptions) {
     const { root, rootLog, clock, network } = options
@@ -76,6 +79,13 @@ export class Regions {
   get revision(): number {
     this.router.note(this.#servers.get(ROOT)?.oracleRevision ?? 0)
     return this.router.revision
+  }
+
+  /** Names the regions whose keys differ from the map. Only the leader of the root knows them. */
+  get problem(): string | undefined {
+    const { twice } = this.#differing
+    if (twice.length === 0 || !this.isSplit || !this.#options.root.isLeading) return undefined
+    return `the keys of region ${twice.join(', ')} differ from the map: see loggerhead kv region list. If a forced recovery has lost a split or a merge, restore a snapshot`
   }
 
   get stats(): RegionStats {
@@ -181,6 +191,14 @@ export class Regions {
     if (this.#hasRounds) return
     this.#hasRounds = true
     for (const [ms, run] of this.#janitor.rounds) this.#every(ms, async () => this.isSplit && run())
+    this.#every(COMPARE_MS, async () => this.isSplit && this.#compareWithMap())
+  }
+
+  /** A hand-over lets a region differ for a moment, so only a second finding counts. */
+  async #compareWithMap(): Promise<void> {
+    const answered = (await this.admin.list()).filter(({ bytes }) => bytes !== undefined)
+    const once = answered.flatMap(({ id, problem }) => (problem ? id : []))
+    this.#differing = { once, twice: once.filter(id => this.#differing.once.includes(id)) }
   }
 
   /** Runs some work again and again, whenever this broker leads the root. */

@@ -44,10 +44,8 @@ export const DescribeLogDirs = api(35, 'DescribeLogDirs', {
       /** Whether the broker refuses producers, because the disk has less free space than its reserve. */
       isFull: bool.since(2).tagged(OWN_TAGS),
     }),
-    /** The problem that this broker has with tiered storage. Usually empty. */
-    remoteProblem: string.since(2).tagged(OWN_TAGS),
-    /** Further findings for `cluster health`. Several brokers may report the same one. */
-    warnings: arrayOf(string)
+    /** The health checks of this broker that have a reason. Earlier builds send a text in the tag before. */
+    warnings: arrayOf({ name: string, reason: string })
       .default([])
       .since(2)
       .tagged(OWN_TAGS + 1),

@@ -320,3 +320,16 @@ test('odd bodies get an error of the API, or are taken as Confluent takes them',
     expect(await codeOf('PUT /config/a', `{"unknown":${deep}}`)).toBe(400)
     expect(await scene.register(1, `:.${'c'.repeat(255)}:a`, '"int"')).toMatchObject({ error_code: 42208 })
   }))
+
+test('health names a skipped record until its key has a tombstone', () =>
+  play(async scene => {
+    await scene.register(1, 'orders', '"int"')
+    const reasonAfter = async (value: Buffer | null) => {
+      await scene.produce(scene.leader, '_schemas', [{ key: Buffer.from('no JSON'), value }])
+      await scene.call(1, 'GET /subjects')
+      const checks = scene.cluster.brokers.get(1)!.health()
+      return checks.find(({ name }) => name === 'schemas')?.reason
+    }
+    expect(await reasonAfter(Buffer.from('{}'))).toContain('has skipped records')
+    expect(await reasonAfter(null)).toBeUndefined()
+  }))

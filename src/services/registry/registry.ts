@@ -7,6 +7,8 @@
  *
  *     analyzer ─► threads with `src/schemas`, for all work on the texts of schemas
  */
+
+import type { HealthCheck } from '../../broker/metrics/health.ts'
 import type { Service, ServiceHost } from '../service.ts'
 import { RegistryAccess } from './access.ts'
 import { ThreadedAnalyzer } from './analyzer.ts'
@@ -68,14 +70,21 @@ export async function open(host: ServiceHost<typeof settings>): Promise<Service>
       // Otherwise this broker would find the old ids until it hears of the deletion.
       if (store.state.end > 0) await store.sync()
     },
-    // All brokers have the same obstacle. If they were not ready, no client could reach them to remove it.
-    health: () =>
-      store.obstacle ? [{ name: 'schemas', ok: true, reason: `takes no writes: ${store.obstacle}` }] : [],
+    health: () => healthOf(store),
     close() {
       store.close()
       analyzer.close()
     },
   }
+}
+
+/** All brokers have the same problem. If they were not ready, no client could reach them to remove it. */
+function healthOf({ obstacle, state: { skipped } }: SchemaStore): HealthCheck[] {
+  if (!obstacle && skipped.size === 0) return []
+  const reason = obstacle
+    ? `takes no writes: ${obstacle}`
+    : `_schemas has skipped records, at offset ${[...skipped.values()].join(', ')}: produce a good record or a tombstone with each key`
+  return [{ name: 'schemas', ok: true, reason }]
 }
 
 function registerMetrics(

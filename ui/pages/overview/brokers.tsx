@@ -97,7 +97,8 @@ function findingsOf({ brokers, underReplicated }: Cluster): Finding[] {
         nodeId,
       }),
     )
-    return [...checks, ...disks]
+    // The details also tell which disks are almost full.
+    return [...checks.filter(({ check }) => check !== 'disk space' || disks.length === 0), ...disks]
   })
   const reason = `a replica is behind in ${plural(underReplicated, 'partition')}`
   return underReplicated > 0 ? [...findings, { check: 'replication', tone: 'warn', reason }] : findings

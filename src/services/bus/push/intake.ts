@@ -183,6 +183,5 @@ export class Intake implements FeedTarget {
     const text = `${records} records of ${topic}-${partition} were deleted before the subscription ${name} had read them`
     const fields = { event: 'push-events-lost', subscription: name, topic, partition, records }
     this.#bus.host.logger.limited(`push-lost ${name}`, fields, text, 'error')
-    this.#resources.noteLoss(text)
   }
 }

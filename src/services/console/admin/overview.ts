@@ -4,6 +4,7 @@
  */
 import * as v from 'valibot'
 import type { ViewOutput } from '../../../broker/insight/insight.ts'
+import { withoutReasons } from '../../../broker/metrics/health.ts'
 import { onCluster } from '../../api/rights.ts'
 import { route } from '../route.ts'
 import { type Rates, visibleTopics } from './topic-stats.ts'
@@ -56,5 +57,5 @@ function whole({ listeners, checks, controllerId: _, ...held }: ViewOutput<'summ
 
 /** Returns what Kafka's Metadata and this broker's own port tell everybody. */
 function open({ listeners, checks }: ViewOutput<'summary'>, isOwn: boolean) {
-  return { listeners: listeners.slice(0, 1), checks: isOwn ? checks : [], details: undefined }
+  return { listeners: listeners.slice(0, 1), checks: isOwn ? withoutReasons(checks) : [], details: undefined }
 }

@@ -58,6 +58,7 @@ type Mutable<T> = { -readonly [Name in keyof T]: T[Name] }
 export const ENTRY_BYTES = 500
 /** After a restore or a forced recovery, offsets jump by more than this. Compaction leaves no such gap. */
 const LOSS_OFFSETS = 500_000_000
+const SKIPPED_MAX = 10
 const NONE: readonly never[] = []
 
 export class RegistryState {
@@ -78,6 +79,8 @@ export class RegistryState {
   hasUnsavedIds: boolean
   /** The offsets of the records of schemas that cannot be read, by their keys. Their ids are unknown. */
   readonly broken = new LongKeyMap<number>()
+  /** The offsets of the first records that have had no effect, by their keys, until these get a new one. */
+  readonly skipped = new LongKeyMap<number>()
   /** The versions that are soft-deleted. */
   readonly deleted = new Set<Version>()
   readonly #versions = new LongKeyMap<Version[]>()
@@ -144,6 +147,13 @@ export class RegistryState {
 
   /** Applies the next record. Returns why it was skipped, if it should have had an effect. */
   apply(record: LoggedText): string | undefined {
+    const reason = this.#apply(record)
+    if (record.key !== null) this.skipped.delete(record.key)
+    if (reason && this.skipped.size < SKIPPED_MAX) this.skipped.set(record.key!, record.offset)
+    return reason
+  }
+
+  #apply(record: LoggedText): string | undefined {
     if (record.isLoss || record.offset - this.end > LOSS_OFFSETS) {
       this.hasUnsavedIds = true
       const highest = Math.max(0, ...this.highestIds.values())
