@@ -66,10 +66,11 @@ export class BlobReplica {
     this.#views = new OpenViews(clock)
     this.#collector = new GarbageCollector({ ...parts, views: this.#views })
     const applyPart: BlobIndex['apply'] = async part => {
+      const liveBytes = index.live.total
       this.#applying = index.apply(part)
       await this.#applying
       this.#runner.trim()
-      this.#collector.noteChange()
+      this.#collector.noteChange(index.live.total - liveBytes)
     }
     const replay = log.replay({ applyPart }, index.applied)
     this.#replay = { reach: offset => replay.reach(offset).catch(rethrowDamage) }

@@ -42,6 +42,8 @@ const timedOut = () => new KafkaError('REQUEST_TIMED_OUT', 'the replicas store n
 /** The free space of the disk on which a log is. */
 export interface Room {
   isFull(): boolean
+  /** Returns whether the disk of another replica is full. */
+  hasFullPeer(): boolean
   /** Returns how many more bytes of data this disk takes. */
   freeBytes(): number
   /** Returns why new data is refused now, if it is. The disks of the followers count too. */

@@ -38,6 +38,8 @@ import type { OpenViews } from './open-views.ts'
  * filled it.
  */
 const SPARE_BYTES = 16 << 20
+/** Records that add this many live bytes are no deletions. */
+const DATA_BYTES_MIN = 4_096
 const LOOK_MS = 1_000
 /** The active segment rolls if it is half dead, by at least this share of a full one, and idle this long. */
 const ROLL_SHARE = 1 / 256
@@ -94,6 +96,7 @@ export class GarbageCollector implements Collector {
   #collecting: Promise<unknown> | undefined
   #timer: Timer | undefined
   #changedAt: number
+  #isSpareWithheld = false
   #isClosed = false
 
   constructor(options: GarbageCollectorOptions) {
@@ -104,9 +107,22 @@ export class GarbageCollector implements Collector {
   }
 
   /** Called when records were applied. The cleaner need not wait for its next round if they free much. */
-  noteChange(): void {
-    this.#changedAt = this.#options.clock.mono()
+  noteChange(addedBytes: number): void {
+    const { clock, partition, room } = this.#options
+    this.#changedAt = clock.mono()
     this.#lookSoon()
+    if (addedBytes < DATA_BYTES_MIN || partition.replica.isLeader) return
+    room.noteWritten(addedBytes)
+    if (!room.isFull() || this.#isNeededToCommit()) return
+    // More data would take the last bytes of the disk, without which not even this replica can be removed.
+    partition.log.spareBytes = 0
+    this.#isSpareWithheld = true
+  }
+
+  #isNeededToCommit(): boolean {
+    const { partition, room } = this.#options
+    const { isLeader, voters, id } = partition.replica
+    return isLeader || room.hasFullPeer() || (voters.members.includes(id) && voters.members.length < 3)
   }
 
   #lookSoon(): void {
@@ -122,7 +138,10 @@ export class GarbageCollector implements Collector {
   async prepare(log: PartitionLog, untouchableFrom: number): Promise<Collect | undefined> {
     const { partition, index, views, room } = this.#options
     if (log !== partition.log) return undefined
-    if (!room.isFull()) log.spareBytes = SPARE_BYTES
+    if (!room.isFull() || (this.#isSpareWithheld && this.#isNeededToCommit())) {
+      log.spareBytes = SPARE_BYTES
+      this.#isSpareWithheld = false
+    }
     if (this.#isRollDue(log)) {
       await log.rollEarly()
       this.#lookSoon()
@@ -287,7 +306,7 @@ export class GarbageCollector implements Collector {
     if (!log.active || !log.isUsable || log.replacing || index.applied < log.endOffset) return false
     const [active, limits] = [this.weigh(log.active), this.#limitsOf(log)]
     if (active.isDamaged) return active.sizeBytes > 0 && !partition.replica.isReplicated
-    const isIdle = limits.freeBytes === 0 || clock.mono() - this.#changedAt >= IDLE_MS
+    const isIdle = limits.freeBytes === 0 || limits.hasFullPeer || clock.mono() - this.#changedAt >= IDLE_MS
     return isIdle && active.deadBytes >= limits.segmentBytes * ROLL_SHARE && isWorthRewriting(active, limits)
   }
 
@@ -297,6 +316,7 @@ export class GarbageCollector implements Collector {
       segmentBytes,
       indexBytesMax,
       freeBytes: room.freeBytes(),
+      hasFullPeer: room.hasFullPeer(),
       garbageBytes: sizeBytes - index.live.total,
     }
   }

@@ -46,11 +46,14 @@ export interface PlanLimits {
   readonly freeBytes: number
   /** Bytes of the whole log that are not live. */
   readonly garbageBytes: number
+  /** Whether another replica has no room. It may need a copy of this log without the garbage. */
+  readonly hasFullPeer?: boolean
 }
 
-export function isWorthRewriting(segment: WeighedSegment, { freeBytes, garbageBytes }: PlanLimits): boolean {
+export function isWorthRewriting(segment: WeighedSegment, limits: PlanLimits): boolean {
+  const { freeBytes, garbageBytes, hasFullPeer } = limits
   if (freeBytes === 0) return deadShareOf(segment) >= LAST_DEAD_SHARE
-  return deadShareOf(segment) >= (garbageBytes > freeBytes ? SCARCE_DEAD_SHARE : DEAD_SHARE)
+  return deadShareOf(segment) >= (hasFullPeer || garbageBytes > freeBytes ? SCARCE_DEAD_SHARE : DEAD_SHARE)
 }
 
 /** `segments` are those that may be rewritten, from the first one of the log on. */

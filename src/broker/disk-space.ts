@@ -22,6 +22,7 @@
 import type { Clock, Timer } from '../base/clock.ts'
 import type { Disk } from '../base/disk.ts'
 import type { Logger } from '../base/logger.ts'
+import { Subscribers } from '../base/subscribers.ts'
 import type { LogDirectory } from '../storage/directory/log-directory.ts'
 
 export interface DiskSpaceOptions {
@@ -89,6 +90,8 @@ type State = { -readonly [K in keyof DirectorySpace]: DirectorySpace[K] } & {
 
 /** Checks the free space of all log directories at intervals, and stores the results. */
 export class DiskSpace {
+  /** Notified with the full directory whenever `onReserve` is called. */
+  readonly onFull = new Subscribers<[root: string]>()
   readonly #options: DiskSpaceOptions
   readonly #states = new Map<string, State>()
   #timer: Timer | undefined
@@ -251,6 +254,7 @@ export class DiskSpace {
     if (!isNews && now - state.askedAt < FREE_EVERY_MS) return
     state.askedAt = now
     this.#options.onReserve()
+    this.onFull.notify(state.root)
   }
 
   #reportUnknown(state: State, error: unknown): void {

@@ -4,6 +4,7 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
+import { blobPartitionOf, recordsOf } from '../support/blob-replicas.ts'
 import { createFileSystem, createVolume, NBD_PORT, NFS_PORT, playExports } from '../support/export-scene.ts'
 import { NbdClient } from '../support/nbd-client.ts'
 import { NfsClient } from '../support/nfs-client.ts'
@@ -70,3 +71,29 @@ test.each(Object.keys(CLIENTS))('deleting every third part of %s frees a full di
     { settings },
   ),
 )
+
+test('deleting every third part frees a follower that has fallen behind on its own full disk', () =>
+  playExports(
+    async ({ cluster }) => {
+      const client = await CLIENTS['a volume with a snapshot']!(cluster)
+      const replicaOn = (id: number) => blobPartitionOf(cluster.brokers.get(id), '__volume.x')!.replica
+      const leader = replicaOn(1).leaderId
+      const full = leader === 3 ? 2 : 3
+      const { disk } = cluster.hosts.get(full)!
+      const { totalBytes, availableBytes } = await disk.space('/')
+      disk.quotaBytes = totalBytes - availableBytes + (12 << 20)
+      const numbers = Array.from({ length: 104 }, (_, number) => number)
+      for (const number of numbers) await client.write(number).then(() => cluster.pause(10))
+      const { id } = replicaOn(full)
+      await cluster.pause(35_000)
+      expect([replicaOn(full).id, replicaOn(leader).inSync.length]).toEqual([id, 2])
+
+      await client.remove(numbers.filter(number => number % 3 === 0))
+      await cluster.until(() => replicaOn(leader).inSync.length === 3, 120_000)
+      await cluster.pause(2_000)
+      const recordsOn = (nodeId: number) => recordsOf(cluster.brokers.get(nodeId)!, '__volume.x')
+      expect(await recordsOn(full)).toEqual(await recordsOn(leader))
+      expect((await disk.space('/')).availableBytes).toBeGreaterThan(2 << 20)
+    },
+    { settings: { ...settings, 'loggerhead.disk.reserve.bytes': 6 << 20 }, brokers: 3 },
+  ))

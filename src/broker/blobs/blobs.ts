@@ -18,10 +18,12 @@ import {
   encodeRequest,
   encodeResponse,
 } from '../../blob-log/calls.ts'
+import type { Room } from '../../blob-log/command-runner.ts'
 import { Tickets } from '../../blob-log/receipts.ts'
 import { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import type { PeerRequest } from '../../cluster/links/peers.ts'
 import type { TopicImage } from '../../cluster/metadata/metadata.ts'
+import { nodesOf } from '../../cluster/metadata/metadata.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { PartitionReplicatedLog } from '../../cluster/partitions/partition-replicated-log.ts'
 import type { ReplicatedLog } from '../../cluster/partitions/replicated-log.ts'
@@ -31,6 +33,7 @@ import type { BrokerContext } from '../context.ts'
 import type { InternalTopic, StateMachine } from '../internal-topics/internal-topic.ts'
 import { BlobClient, type BlobRoutes } from './blob-client.ts'
 import { BlobEngines } from './blob-engines.ts'
+import { FullFollower } from './full-follower.ts'
 import { type BlobOwner, HostedReplica } from './hosted-replica.ts'
 
 /** The memory for batches that is kept for reuse. */
@@ -75,19 +78,7 @@ export class Blobs {
       machines.leave(partition)
       machines.follow(partition)
     })
-    const room = {
-      isFull: () => space.refusalOf(partition.log.root) !== undefined,
-      freeBytes: () => {
-        const {
-          availableBytes = Infinity,
-          reserveBytes = 0,
-          isRefusing,
-        } = space.find(partition.log.root) ?? {}
-        return isRefusing ? 0 : Math.max(0, availableBytes - reserveBytes)
-      },
-      findRefusal: () => space.refusalOf(partition.log.root) ?? this.#findFullFollowers(partition),
-      noteWritten: (bytes: number) => space.wrote(partition.log.root, bytes),
-    }
+    const room = this.#roomOf(partition)
     const machine = owner.blobMachine
     const replica = await BlobReplica.open({
       log,
@@ -106,7 +97,10 @@ export class Blobs {
       throw error
     })
     const client = this.#clientOf({ name, topicId }, machine)
+    const follower = new FullFollower(this.#context, partition, () => client.usage())
+    const unsubscribe = space.onFull.subscribe(root => void (root === partition.log.root && follower.check()))
     const onClose = () => {
+      unsubscribe()
       this.#hosted.delete(topicId)
       return replica.close().finally(release)
     }
@@ -153,6 +147,27 @@ export class Blobs {
     return encodeResponse(this.#serve(head.topicId, head, value))
   }
 
+  #roomOf(partition: Partition): Room {
+    const { cluster, space } = this.#context
+    return {
+      isFull: () => space.refusalOf(partition.log.root) !== undefined,
+      hasFullPeer: () => {
+        const image = cluster.metadata.findTopicById(partition.topicId)?.partitions[partition.index]
+        return image !== undefined && nodesOf(image).some(nodeId => this.#isFullPeer(nodeId))
+      },
+      freeBytes: () => {
+        const {
+          availableBytes = Infinity,
+          reserveBytes = 0,
+          isRefusing,
+        } = space.find(partition.log.root) ?? {}
+        return isRefusing ? 0 : Math.max(0, availableBytes - reserveBytes)
+      },
+      findRefusal: () => space.refusalOf(partition.log.root) ?? this.#findFullFollowers(partition),
+      noteWritten: bytes => space.wrote(partition.log.root, bytes),
+    }
+  }
+
   #runListing(list: () => Promise<unknown>): Promise<unknown> {
     return this.#listingSlots.run(async () => {
       const page = await list()
@@ -168,12 +183,14 @@ export class Blobs {
    * block the deletions after it for good.
    */
   #findFullFollowers({ replica: { voters } }: Partition): string | undefined {
-    const { cluster, space } = this.#context
-    const full = voters.members.map(nodeOf).filter(nodeId => {
-      const load = nodeId !== cluster.nodeId && cluster.quorum?.gossip.loadOf(nodeId)
-      return load && load.freeBytes < space.reserveOf(load.totalBytes)
-    })
+    const full = voters.members.map(nodeOf).filter(nodeId => this.#isFullPeer(nodeId))
     return 2 * full.length >= voters.members.length ? `the disks of the brokers ${full} are full` : undefined
+  }
+
+  #isFullPeer(nodeId: number): boolean {
+    const { cluster, space } = this.#context
+    const load = nodeId === cluster.nodeId ? undefined : cluster.quorum?.gossip.loadOf(nodeId)
+    return load ? load.freeBytes < space.reserveOf(load.totalBytes) : false
   }
 
   async #serve(topicId: string, request: BlobRequest, input: unknown): Promise<unknown> {

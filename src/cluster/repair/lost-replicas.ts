@@ -56,7 +56,7 @@ export class LostReplicas implements ReplicaFilter {
   /** The replicas that are held back until `settle` decides about them. */
   readonly #held = new Set<Partition>()
   /** The replicas that the registration names, and whether each one still votes. */
-  readonly #reported = new Map<Partition, { isVoting: boolean }>()
+  readonly #reported = new Map<Partition, { isVoting: boolean; keepsFolder?: boolean }>()
   /** Undefined until the broker has joined its cluster. */
   #settling: Promise<void> | undefined
   #isDue = false
@@ -109,7 +109,7 @@ export class LostReplicas implements ReplicaFilter {
     // After a forced recovery, the folder may have records that no other replica has.
     const isPassedOver = this.#options.partitions.isPassedOver(log.identity, partition.replica.voters)
     if (isPassedOver && (isDamaged(log) || log.sizeBytes > 0)) return 'stray'
-    if (!isDamaged(log) && !reported?.isVoting) return undefined
+    if (!isDamaged(log) && !reported?.keepsFolder) return undefined
     void this.#removeBroken()
     return 'broken'
   }
@@ -125,11 +125,11 @@ export class LostReplicas implements ReplicaFilter {
 
   /**
    * Has a replica replaced whose damage cannot be patched. It has forgotten nothing, so it votes until the
-   * others can do without it.
+   * others can do without it. Its folder stays until the new replica is in sync, unless that needs the room.
    */
-  replaceDamaged(partition: Partition): void {
+  replaceDamaged(partition: Partition, { keepsFolder = true } = {}): void {
     if (this.#reported.has(partition) || this.#held.has(partition) || partition.log.isClosed) return
-    this.#reported.set(partition, { isVoting: true })
+    this.#reported.set(partition, { isVoting: true, keepsFolder })
     this.#settleSoon()
   }
 

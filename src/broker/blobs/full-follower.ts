@@ -1,0 +1,63 @@
+/**
+ * Frees the disk of a follower that has fallen behind because that disk is full.
+ *
+ * Such a follower would have to store all data that it has missed before it got the deletions after them. So
+ * once the leader's log is smaller than its own, it is replaced with a new replica, which copies that log.
+ *
+ * Invariants:
+ * - The replica is given up only while a majority of the voters is in sync without it, and has no damage.
+ * - Each replacement frees space, so a disk that is simply too small does not cause one after another.
+ */
+import type { BlobUsage } from '../../blob-log/blob-log.ts'
+import type { Partition } from '../../cluster/partitions/partition.ts'
+import type { BrokerContext } from '../context.ts'
+
+/** The time without progress in which the follower's own cleaner may still make room. */
+const STUCK_MS = 20_000
+/** A smaller gain is not worth a copy of the whole log. */
+const GAIN_SHARE = 1 / 16
+
+export class FullFollower {
+  readonly #context: BrokerContext
+  readonly #partition: Partition
+  readonly #askLeader: () => Promise<BlobUsage>
+  #progress = { offset: -1, atMs: 0 }
+  #leaderBytes = Infinity
+
+  constructor(context: BrokerContext, partition: Partition, askLeader: () => Promise<BlobUsage>) {
+    this.#context = context
+    this.#partition = partition
+    this.#askLeader = askLeader
+  }
+
+  /** Called every few seconds while the disk is full. Never rejects. */
+  async check(): Promise<void> {
+    const { cluster, clock, logger } = this.#context
+    const { log } = this.#partition
+    if (log.durableEnd !== this.#progress.offset)
+      this.#progress = { offset: log.durableEnd, atMs: clock.mono() }
+    if (clock.mono() - this.#progress.atMs < STUCK_MS || !this.#isSpare()) return
+    const { logBytes } = await this.#askLeader().catch(() => ({ logBytes: Infinity }))
+    const isShrinking = logBytes < this.#leaderBytes
+    this.#leaderBytes = logBytes
+    if (isShrinking || logBytes >= log.sizeBytes * (1 - GAIN_SHARE) || !this.#isSpare()) return
+    cluster.lostReplicas?.replaceDamaged(this.#partition, { keepsFolder: false })
+    logger.limited(
+      `refill ${log.folder}`,
+      { event: 'replica-refilled', partition: log.folder },
+      `${log.path} has fallen behind on a full disk, and is replaced with the smaller log of its leader`,
+    )
+  }
+
+  #isSpare(): boolean {
+    const { cluster } = this.#context
+    const { topicId, index, replica } = this.#partition
+    const topic = cluster.metadata.findTopicById(topicId)
+    if (!topic) return false
+    const { leaderId, inSync, offline } = cluster.leadershipOf(topic, index)
+    const whole = inSync.filter(nodeId => !offline.includes(nodeId))
+    return (
+      leaderId >= 0 && !inSync.includes(cluster.nodeId) && 2 * whole.length > replica.voters.members.length
+    )
+  }
+}
