@@ -3,6 +3,18 @@ import type { Mutant } from './mutant.ts'
 
 export const tierMutants: readonly Mutant[] = [
   {
+    breaks: 'one broker deletes records by a retention that the others do not have',
+    file: 'src/broker/settings/followers.ts',
+    text: '.reduce(keepingMost)',
+    instead: '[0]!',
+  },
+  {
+    breaks: "a restore's abort hides the transactions that an adoption brings back",
+    file: 'src/storage/remote/piece.ts',
+    text: '  const confined = ',
+    instead: '  if (from >= 0) return aborted\n  const confined = ',
+  },
+  {
     breaks: 'local retention deletes records that are not in the bucket yet',
     file: 'src/storage/log/retention.ts',
     text: 'findExpiredBelow(tier.copiedEnd,',
