@@ -81,6 +81,7 @@ const SLOW_FILES = [
   'test/browser/rebalances.test.ts',
   'test/browser/schemas.test.ts',
   'test/damaged-files.test.ts',
+  'test/simulation/full-exports.test.ts',
 ]
 
 /**

@@ -24,7 +24,7 @@ import { type ClusterNode, DIRECTORIES } from '../cluster-nodes.ts'
 import { FAULTS_MS, FOUNDERS } from '../fault-plan.ts'
 import { restoreSnapshot, takeSnapshot } from '../operator.ts'
 import { findUnready } from '../rollout.ts'
-import type { Scene } from '../workload.ts'
+import type { FindReason, Scene } from '../workload.ts'
 import { archiveOf } from './bucket-watch.ts'
 import { textOf } from './committed-log.ts'
 import { SUBSCRIBED } from './subscribers.ts'
@@ -104,14 +104,21 @@ export class Restorer {
     this.#bucket.afterChange = undefined
     this.#bucket.objects.clear()
     for (const [name, bytes] of this.#objects!) this.#bucket.objects.set(name, bytes)
+    let recover: FindReason = () => undefined
     if (this.#copy) {
       await this.#copy.putBack()
       nodes.start(this.#node)
       const client = await connect('recoverer')
-      await until(START_MS, () => recoverPartitions(client).catch(String))
+      recover = () => recoverPartitions(client).catch(String)
+      await until(START_MS, recover)
     }
     for (const node of nodes.all) nodes.start(node)
-    await until(START_MS, () => nodes.all.map(findUnready).find(Boolean))
+    await until(START_MS, async () => {
+      const reason = nodes.all.map(findUnready).find(Boolean)
+      // An early client may have created a topic on the brokers that were lost.
+      if (reason?.includes('run: loggerhead cluster recover')) await recover()
+      return reason
+    })
   }
 
   /** Brings back what the bucket has. */
