@@ -37,7 +37,10 @@ const SKIPPED: readonly { odd: RegExp; reason: string }[] = [
     odd: /^IncrementalAlterConfigs v\d+ .*configOperation = (?!9$)/,
     reason: 'Apache Kafka takes seconds to refuse an unknown operation; one is enough',
   },
-  { odd: /^WriteTxnMarkers v\d+ .*leaderEpochs/, reason: 'only Loggerhead has this field' },
+  {
+    odd: /\b(leaderEpochs|includeGaps|includeServiceLogs|isConfirmed|subscription|fetchesElsewhere|stateBatches)\b/,
+    reason: 'only Loggerhead has this field',
+  },
   { odd: /timeoutMs = [12]$|^ShareFetch v\d+ maxBytes = -/, reason: 'the result depends on chance' },
   {
     odd: /^Metadata v[0-3] topics.name = ("__proto__"|"odd-unknown"|'x' × 249)$/,
