@@ -1,6 +1,8 @@
 /**
- * Makes the syncs of a node do nothing. The node loads this file before its own program, and believes that
- * everything it has written is on the disk. See `power-control.ts`.
+ * Takes O_DSYNC from the writes of a node's journal. The node loads this file before its own program, and
+ * believes that its records are on the disk. See `power-control.ts`.
+ *
+ * Other syncs still work. Without them, a new journal file would be short, and the node would report damage.
  */
 import fs from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
@@ -9,7 +11,4 @@ const { open } = fs
 
 fs.open = ((path: string, flags: number, mode: number, opened: Parameters<typeof open>[1]) =>
   open(path, flags & ~fs.constants.O_DSYNC, mode, opened)) as typeof fs.open
-fs.fdatasync = ((_descriptor: number, synced: fs.NoParamCallback) =>
-  void setImmediate(synced, null)) as typeof fs.fdatasync
-fs.fdatasyncSync = () => {}
 syncBuiltinESMExports()
