@@ -43,6 +43,8 @@ test('an operator sees both tiers of a partition', async ({ site }) => {
     config: {
       'remote.log.storage.system.enable': true,
       'loggerhead.remote.url': `file://${await temporaryFolder()}`,
+      // A first round between two of the old records would find them overdue, and upload the last one too.
+      'loggerhead.remote.upload.interval.ms': 100 * HOUR,
       'remote.log.manager.task.interval.ms': 50,
       'log.retention.check.interval.ms': 50,
       'loggerhead.retention.initial.delay.ms': 0,
