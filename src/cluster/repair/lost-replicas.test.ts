@@ -466,7 +466,9 @@ describe('if too few voters are left', () => {
         expect(await recover(world, '__consumer_offsets')).toBe('ELIGIBLE_LEADERS_NOT_AVAILABLE')
         expect(await recover(world, '__consumer_offsets', true)).toBeUndefined()
         expect(await fetchCommitted(world.cluster.client, 'g')).toEqual([])
-        await commitOffsets(world.cluster.client, 'g', [{ topic: 't', partition: 0, offset: 1 }])
+        await commitOffsets(world.cluster.client, 'g', [
+          { topic: 't', partition: 0, offset: 1, metadata: 'round 1' },
+        ])
         await world.expectNothingLost()
       },
       { 'offsets.topic.replication.factor': 1 },
