@@ -1,6 +1,6 @@
 /**
  * Proves that the simulated power cuts really lose what was not synced. The nodes of this cluster do not sync
- * their records, although they believe that they do. If the power of all nodes fails, acknowledged records must
+ * records, although they believe that they do. If the power of all nodes fails, acknowledged records must
  * be lost, and the checker must notice it.
  */
 import { sleep } from '../../compat-tests/support/process.ts'
