@@ -63,7 +63,7 @@ export function* checkedBlocks(piece: Buffer, { blocks }: PieceIndex, file: stri
 /**
  * Prepares aborted transactions for a list that also covers the offsets below `from`, whose pieces do not
  * list them. Each then begins among `batches`, which follow these offsets, or is left out if it has no
- * records there.
+ * records there. The result is in the order of the markers, on which readers rely.
  *
  * A restore aborts a transaction that was open in its backup. The adopted pieces lie between its first offset
  * and that marker, and may have any number of transactions that the same producer has committed.
@@ -77,14 +77,14 @@ export function confineAborted(
   const earlier = new Map(aborted.filter(one => one.firstOffset < from).map(one => [one.producerId, one]))
   for (const part of batches) {
     for (const at of batchPositions(part)) {
-      if (earlier.size === 0) return confined
+      if (earlier.size === 0) break
       const one = earlier.get(producerIdOf(part, at))
       if (!one) continue
       earlier.delete(one.producerId)
       if (!isControl(part, at)) confined.push({ ...one, firstOffset: baseOffsetOf(part, at) })
     }
   }
-  return confined
+  return confined.sort((a, b) => a.lastOffset - b.lastOffset)
 }
 
 /** Collects the batches of a piece. It does not copy them. */
