@@ -17,7 +17,10 @@ const SEGMENTS = 6
 const bytesPerSecond = 2 << 10
 
 /** Plays a story in virtual time. `open` starts a scrubber on what the last power cut has left. */
-function play(story: (parts: { open: Open; wait: (ms: number) => Promise<void> }) => Promise<void>) {
+function play(
+  story: (parts: { open: Open; wait: (ms: number) => Promise<void> }) => Promise<void>,
+  intervalMs = HOUR_MS,
+) {
   const simulation = new Simulation(1)
   const host = new SimulatedHost(simulation, 'broker')
   const { clock: timers } = new SimulatedHost(simulation, 'test').boot()
@@ -27,7 +30,7 @@ function play(story: (parts: { open: Open; wait: (ms: number) => Promise<void> }
     const settings = { isCompacted, minCleanableDirtyRatio: 0 }
     const one = await openOneLog(settings, { ...(disk && { disk: disk.crash() }), clock: clock as never })
     const parts = { directories: [one.directory], clock, logger: silentLogger }
-    const scrubber = new Scrubber({ ...parts, intervalMs: HOUR_MS, bytesPerSecond })
+    const scrubber = new Scrubber({ ...parts, intervalMs, bytesPerSecond })
     scrubber.start()
     const cleaner = new Cleaner({
       ...parts,
@@ -127,16 +130,19 @@ test.each([
   }),
 )
 
-test('a guard of version 1 gets its end offset long before the next pass', () =>
-  play(async ({ open, wait }) => {
-    const first = await open()
-    await fill(first)
-    const segment = first.log.segments[1]!
-    const old = new GuardBuilder(segment.baseOffset)
-    old.add(await readWhole(first.disk, segment.path))
-    await replaceFile(first.disk, segment.file('.guard'), old.format())
-    await first.disk.syncDirectory(FOLDER)
-    const one = await open(first.disk)
-    await wait(100_000)
-    expect(endOffsetOf(await readWhole(one.disk, segment.file('.guard')))).toBe(6)
-  }))
+test.each([HOUR_MS, 0])(
+  'a guard of version 1 gets its end offset without a pass, at an interval of %i',
+  intervalMs =>
+    play(async ({ open, wait }) => {
+      const first = await open()
+      await fill(first)
+      const segment = first.log.segments[1]!
+      const old = new GuardBuilder(segment.baseOffset)
+      old.add(await readWhole(first.disk, segment.path))
+      await replaceFile(first.disk, segment.file('.guard'), old.format())
+      await first.disk.syncDirectory(FOLDER)
+      const one = await open(first.disk)
+      await wait(100_000)
+      expect(endOffsetOf(await readWhole(one.disk, segment.file('.guard')))).toBe(6)
+    }, intervalMs),
+)

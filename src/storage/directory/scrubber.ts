@@ -18,7 +18,7 @@ export interface ScrubberOptions {
   directories: readonly LogDirectory[]
   clock: Clock
   logger: Logger
-  /** Time from the beginning of one pass to that of the next. With 0, nothing is scrubbed. */
+  /** Time from the beginning of one pass to that of the next. With 0, only guards are upgraded. */
   intervalMs: number
   bytesPerSecond: number
   /** Returns whether guards must keep version 1, because the broker may go back to an older build. */
@@ -57,13 +57,13 @@ export class Scrubber {
   }
 
   start(): void {
-    if (this.#options.intervalMs > 0) this.#running = this.#run()
+    this.#running = this.#run()
   }
 
   /** Scrubs a log next. Called when one of its replicas is damaged, because the others must then be good. */
   prioritize(log: PartitionLog): void {
     const directory = this.#options.directories.find(({ root }) => root === log.root)
-    if (!directory || !this.#running) return
+    if (!directory || !this.#running || this.#options.intervalMs === 0) return
     this.#urgent.set(log, directory)
     if (this.#sleep?.isIdle) this.#wake()
   }
@@ -76,11 +76,14 @@ export class Scrubber {
 
   async #run(): Promise<void> {
     const { directories, intervalMs } = this.#options
-    while (!this.#isClosed) {
-      await this.#pause(this.#urgent.size > 0 ? 0 : Math.min(intervalMs, IDLE_MS), true)
+    const isOn = intervalMs > 0
+    const idleMs = isOn ? Math.min(intervalMs, IDLE_MS) : IDLE_MS
+    while (!this.#isClosed && (isOn || !this.#upgradesGuard)) {
+      await this.#pause(this.#urgent.size > 0 ? 0 : idleMs, true)
       await this.#scrubUrgent()
       if (!this.#upgradesGuard && !this.#options.hasOldGuards?.()) await this.#upgradeGuards()
-      for (const directory of directories) if (this.#mayScrub(directory)) await this.#continuePass(directory)
+      for (const directory of directories)
+        if (isOn && this.#mayScrub(directory)) await this.#continuePass(directory)
     }
   }
 
