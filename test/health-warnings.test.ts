@@ -9,8 +9,10 @@ import { silentLogger } from '../src/base/logger.ts'
 import { RecentLosses } from '../src/broker/metrics/recent-losses.ts'
 import { readHealth } from '../src/cli/cluster-health.ts'
 import { commitOffsets } from '../src/client/group-offsets.ts'
+import { Producer } from '../src/client/producer.ts'
 import { alterShareOffsets } from '../src/client/share/share-offsets.ts'
 import { trimPartitions } from '../src/client/topics.ts'
+import { Fetch } from '../src/protocol/messages/fetch.ts'
 import { repairPartition } from '../src/storage/directory/repair.ts'
 import { ConsoleScene } from './support/console-scene.ts'
 import { startLiveBroker, temporaryFolder } from './support/live-broker.ts'
@@ -83,6 +85,46 @@ test('health names a partition that a repair has cut, and a slow disk', () =>
     heal()
     await write()
     expect(await reasonsOf(scene, 'disk speed')).toBe('')
+  }))
+
+test('health reports a consumer that meets deleted records, old timestamps, and a crash', () =>
+  ConsoleScene.play(async scene => {
+    const { cluster } = scene
+    const { client } = cluster
+    await scene.createTopic('orders')
+    const fetchAt = (fetchOffset: number) => {
+      const partitions = [{ partition: 0, fetchOffset, partitionMaxBytes: 1_000 }]
+      const { topicId } = cluster.brokers.get(1)!.context.cluster.metadata.findTopic('orders')!
+      return cluster.ask(1, Fetch, {
+        maxWaitMs: 0,
+        minBytes: 0,
+        topics: [{ topic: 'orders', topicId, partitions }],
+      })
+    }
+    const produceAged = async (days: number) => {
+      const producer = new Producer(client)
+      const timestamp = client.clock.wall() - days * 86_400_000
+      await producer.send('orders', { key: null, value: null, headers: [], timestamp, partition: 0 })
+      await producer.flush()
+    }
+    await cluster.produce('orders', ['a', 'b', 'c'])
+    await trimPartitions(client, [{ ...ORDERS, offset: 3 }])
+    await produceAged(3)
+    await fetchAt(3)
+    for (const check of ['consumers', 'timestamps', 'crash']) expect(await reasonsOf(scene, check)).toBe('')
+
+    await fetchAt(1)
+    expect(await reasonsOf(scene, 'consumers')).toContain('2 offsets of orders-0')
+    await produceAged(4)
+    expect(await reasonsOf(scene, 'timestamps')).toContain('to orders')
+    cluster.hosts.get(1)!.cutPower()
+    await cluster.start(1)
+    await cluster.pause(1_000)
+    expect(await reasonsOf(scene, 'crash')).toContain('/data was not closed')
+    await cluster.brokers.get(1)!.close()
+    await cluster.start(1)
+    await cluster.pause(1_000)
+    expect(await reasonsOf(scene, 'crash')).toBe('')
   }))
 
 test('development mode gets a warning on a data folder, but not in memory', async () => {

@@ -24,7 +24,8 @@ import type { RecordInput } from '../../src/protocol/record-writer.ts'
 import type { EncodableRequestOf } from '../../src/protocol/schema.ts'
 import { SimulatedCluster } from './simulated-cluster.ts'
 
-type Configs = Readonly<Record<string, string | number | boolean>>
+/** Null deletes a setting. */
+type Configs = Readonly<Record<string, string | number | boolean | null>>
 
 export interface QueueShape {
   /** With four brokers, broker 4 alone has `jobs`, and the others have the internal topics. */
@@ -117,7 +118,7 @@ export class QueueScene {
     const configs = Object.entries(values).map(([name, value]) => ({
       name,
       value: `${value}`,
-      configOperation: 0,
+      configOperation: value === null ? 1 : 0,
     }))
     const request = { resources: [{ resourceType, resourceName, configs }], validateOnly: false }
     requireSuccess(

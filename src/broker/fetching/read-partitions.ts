@@ -17,6 +17,7 @@ import type { PartitionSlice, Pending } from '../../cluster/partitions/remote-re
 import type { TopicTraffic } from '../../cluster/partitions/topic-traffic.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import type { Fetch, FetchPartition, FetchPartitionResult } from '../../protocol/messages/fetch.ts'
+import { offsetsBetween } from '../../protocol/offset-gaps.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
 import { Operation } from '../../security/acl.ts'
 import { type BrokerContext, memoryOf, type RequestContext } from '../context.ts'
@@ -200,6 +201,7 @@ function readOne(
     if (obstacle && 'retry' in obstacle) return withPending(wanted, result, obstacle, traffic)
     if (obstacle) return withoutRecords(wanted, { ...result, ...obstacle }, traffic)
     const offset = broker.gaps?.skip(source, fetchOffset) ?? fetchOffset
+    if (offset < source.logStartOffset && offset >= 0) warnOfDeleted(source, offset, context)
     const reading = readIsolated(source, offset, bytesMax, isolationLevel, needsOne)
     if (!isPromise(reading)) return withRecords(wanted, source, result, consumableSlice(reading, offset))
     // Compaction may have left nothing in the bucket. The client then gets the first records of the log.
@@ -214,6 +216,16 @@ function readOne(
   } catch (error) {
     return withoutRecords(wanted, resultOfError(error, wanted, isFollower, context), traffic)
   }
+}
+
+/** After OFFSET_OUT_OF_RANGE, most consumers go on elsewhere without telling their application. */
+function warnOfDeleted(source: Partition, offset: number, { broker, session }: RequestContext): void {
+  const { topic, topicId, index: partition, logStartOffset } = source
+  const count = offsetsBetween(offset, logStartOffset, broker.cluster.metadata.gaps.of(topicId, partition))
+  if (count === 0) return
+  const fields = { event: 'fetch-below-start', topic, partition, offset, client: session.clientHost }
+  const text = `${count} offsets of ${topic}-${partition} were deleted before a consumer at ${session.clientHost} had read them. Raise retention.ms if it needs them`
+  broker.logger.limited(fields.event, fields, text)
 }
 
 function withRecords(

@@ -31,6 +31,7 @@ import {
   codecOf,
   isTransactional,
   leaderEpochOf,
+  maxTimestampOf,
   producerOf,
   recordCountOf,
 } from '../../protocol/record-batch.ts'
@@ -289,6 +290,7 @@ class Append {
     const answer = partition.append(batch, ref, this.#request.acks, epoch, budget, this.#valueRefusal)
     // The count is read now, because the memory of the batch may be reused before a promise resolves.
     const count = recordCountOf(batch, 0)
+    warnIfOld(partition, batch, this.#context)
     if (isPromise(answer)) return answer.then(this.#appended.bind(this, partition, batch.length, count))
     return this.#appended(partition, batch.length, count, answer)
   }
@@ -353,6 +355,21 @@ function requireRoom(partition: Partition, { broker }: RequestContext): string |
   const space = broker.space.find(root)
   if (settings.isCompacted && space && space.availableBytes >= space.reserveBytes / 2) return refusal
   throw new KafkaError('KAFKA_STORAGE_ERROR', refusal)
+}
+
+/** Younger records may merely have waited in their producer. */
+const OLD_MS_MIN = 3_600_000
+
+/** Retention goes by the producers' timestamps, so a wrong clock or a backfill can lose records at once. */
+function warnIfOld({ topic, log, rules }: Partition, batch: Buffer, context: RequestContext): void {
+  const { isDeleted, retentionMs } = log.settings
+  if (!isDeleted || retentionMs < 0 || rules.stampsAppendTime) return
+  const timestampMs = maxTimestampOf(batch, 0)
+  const ageMs = context.broker.clock.wall() - timestampMs
+  if (timestampMs < 0 || ageMs < OLD_MS_MIN || ageMs < retentionMs / 2) return
+  const fields = { event: 'old-timestamps', topic, ageMs, client: context.session.clientHost }
+  const text = `${fields.client} sends records to ${topic} that have used up over half of retention.ms=${retentionMs} already. Correct their timestamps, raise retention.ms, or set message.timestamp.type=LogAppendTime`
+  context.broker.logger.limited(fields.event, fields, text)
 }
 
 /** The first version of Produce whose clients know TRANSACTION_ABORTABLE (KIP-890). */

@@ -1,6 +1,6 @@
 /**
- * Remembers the events in the log that mean lost or skipped data, so that health shows them too. Such a loss
- * is over when it is logged, and leaves no state that a check could read.
+ * Remembers the events in the log that may mean lost or skipped data, so that health shows them too. Such a
+ * loss is over when it is logged, and leaves no state that a check could read.
  *
  * Invariant: it keeps only the latest message for each check, and shows it for an hour.
  */
@@ -12,9 +12,15 @@ const CHECKS = new Map([
   ['records-lost', 'lost records'],
   ['replica-diverged', 'diverged replicas'],
   ['metadata-outdated', 'lost metadata'],
+  ['replica-unknown', 'unknown replicas'],
+  ['unclean-shutdown', 'crash'],
   ['gap-unproven', 'unproven gaps'],
   ['offsets-expired', 'expired offsets'],
+  ['fetch-below-start', 'consumers'],
+  ['old-timestamps', 'timestamps'],
+  ['hanging-transaction-aborted', 'hanging transactions'],
   ['share-records-skipped', 'queues'],
+  ['share-backlog-skipped', 'new queues'],
   ['push-events-lost', 'subscriptions'],
   ['mirror-copied-again', 'mirrors'],
   ['bucket-events-dropped', 'notifications'],
@@ -38,7 +44,7 @@ export class RecentLosses {
         logger.level = level
       },
       debug: (fields, text) => logger.debug(fields, text),
-      info: (fields, text) => logger.info(fields, text),
+      info: (fields, text) => logger.info(fields, this.#note(fields, text)),
       warn: (fields, text) => logger.warn(fields, this.#note(fields, text)),
       error: (fields, text) => logger.error(fields, this.#note(fields, text)),
       limited: (cause, fields, text, level) => logger.limited(cause, fields, this.#note(fields, text), level),

@@ -10,6 +10,8 @@ export interface QueueSettings extends DeliverySettings {
   readonly isolationLevel: number
   /** `earliest`, `latest`, or `by_duration:` with a duration of ISO 8601. */
   readonly offsetReset: string
+  /** Whether nobody has chosen `offsetReset` for this group. */
+  readonly isResetByDefault: boolean
   readonly deadLetterTopic: string
   readonly copiesRecords: boolean
   /**
@@ -40,6 +42,7 @@ export function queueSettingsOf(
     hasDeadLetters: deadLetterTopic !== '',
     isolationLevel: isCommittedOnly ? IsolationLevel.READ_COMMITTED : IsolationLevel.READ_UNCOMMITTED,
     offsetReset: text('share.auto.offset.reset'),
+    isResetByDefault: !own.has('share.auto.offset.reset'),
     deadLetterTopic,
     runAs,
     copiesRecords: text(DEAD_LETTER_COPIES) === 'true',

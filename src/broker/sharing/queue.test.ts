@@ -60,6 +60,14 @@ describe('on one broker', () => {
       expect(await (await scene.worker('b')).fetch()).toBe('2-3')
     }))
 
+  test.each([null, 'latest'])('health reports a skipped backlog only if nobody has chosen that (%s)', reset =>
+    QueueScene.play({ group: { 'share.auto.offset.reset': reset } }, async scene => {
+      await scene.produce(2)
+      expect(await (await scene.worker('a')).fetch()).toBe('')
+      expect(scene.leader.context.health().some(({ name }) => name === 'new queues')).toBe(reset === null)
+    }),
+  )
+
   test('a broker that stops does not count the deliveries that it interrupts', () =>
     QueueScene.play({}, async scene => {
       await scene.produce(1)

@@ -264,6 +264,13 @@ export class Queue implements Sleeper, LetterSource {
         const startOffset = await firstOffsetOf(this.partition, this.settings, clock.wall())
         state = { startOffset, deliveryCompleteCount: 0, stateBatches: [] }
         await states.call('write', this.#key, { ...state, ...epochs })
+        if (this.settings.isResetByDefault && startOffset > this.partition.logStartOffset) {
+          const remedy = 'To deliver them, stop its members, and run `loggerhead group seek --to start`'
+          this.#warn(
+            { event: 'share-backlog-skipped' },
+            `skips the records below ${startOffset}, because share.auto.offset.reset is not set. ${remedy}`,
+          )
+        }
       }
       if (this.error) return
       this.#epochs = epochs

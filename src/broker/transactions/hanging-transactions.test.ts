@@ -71,6 +71,11 @@ test.each([
     expect(await committedValues(cluster, 1)).toEqual([])
     expect(await fetchCommitted(cluster.client, 'g')).toEqual([])
     expect(contextOf(cluster, 1).groups.runtime.require(0).store.isUnstable('g', PLACE.topic, 0)).toBe(false)
+    expect(
+      contextOf(cluster, 1)
+        .health()
+        .map(({ name }) => name),
+    ).toContain('hanging transactions')
   }),
 )
 

@@ -169,8 +169,10 @@ export class Participants {
       if (errorCodeOf(error) === ErrorCode.INVALID_TXN_STATE) return
       throw error
     }
-    const fields = { topic: partition.topic, partition: partition.index, producerId, offset }
-    this.#options.logger.limited('hanging', fields, 'aborted a transaction that no coordinator knows')
+    const { topic, index } = partition
+    const fields = { event: 'hanging-transaction-aborted', topic, partition: index, producerId, offset }
+    const text = `aborted a transaction that no coordinator knows, from offset ${offset} of ${topic}-${index} on. Its producer may have committed it`
+    this.#options.logger.limited('hanging', fields, text)
   }
 
   /** Ends a transaction in a partition. Rejects unless this broker leads it, and does so in `leaderEpoch`. */

@@ -180,6 +180,10 @@ export class LogDirectory {
     this.#background = new BackgroundWork(logger, () => this.isOffline || this.#environment.isClosing)
     this.#folders = new PartitionFolders(disk, root, logger)
     this.#isClean = checkpoint?.isClean ?? false
+    if (checkpoint && !checkpoint.isClean) {
+      const text = `${root} was not closed cleanly. No synced record is lost, unless the disk has also damaged its last writes`
+      logger.info({ event: 'unclean-shutdown', directory: root }, text)
+    }
     this.#hadCheckpoint = checkpoint !== undefined
     this.#isRestored = checkpoint?.isRestored ?? false
     this.metadataIn = checkpoint?.metadataIn
