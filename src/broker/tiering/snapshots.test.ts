@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { TierScene } from '../../../test/support/tier-scene.ts'
-import { listSnapshots } from '../../storage/remote/cluster-snapshot.ts'
+import { listSnapshots, readSnapshot } from '../../storage/remote/cluster-snapshot.ts'
 
 const settings = { 'loggerhead.remote.snapshot.interval.ms': 2_000 }
 
@@ -41,3 +41,40 @@ test('a snapshot that is no longer among the last six waits for the delete delay
     },
     { settings },
   ))
+
+test('after a clock was ahead, snapshots have the right time again, and a late one replaces nothing', () =>
+  TierScene.play(
+    async scene => {
+      const { bucket, cluster } = scene
+      const { clock } = cluster.hosts.get(1)!
+      const store = bucket.open({ prefix: 'history' })
+      const create = async (topic: string) => {
+        await scene.createTopic(topic, { 'remote.storage.enable': false })
+        await cluster.pause(2_500)
+      }
+      clock.leap(86_400_000)
+      await create('a')
+      clock.leap(-86_400_000)
+      bucket.delayMs = 10_000
+      bucket.fault = ({ method, name }) =>
+        method === 'put' && name.includes('clusters/') ? 'delays' : undefined
+      await create('b')
+      bucket.fault = undefined
+      await create('c')
+      await cluster.pause(bucket.delayMs)
+      const [newest] = await listSnapshots(store)
+      expect([...bucket.overwritten]).toEqual([])
+      expect(newest!.timeMs).toBeLessThan(clock.wall())
+      expect((await readSnapshot(store, newest!.name)).topics).toHaveLength(3)
+    },
+    { settings },
+  ))
+
+test('snapshots without an id come after those with one, whatever their time', () =>
+  TierScene.play(async ({ bucket }) => {
+    const store = bucket.open({ prefix: 'other' })
+    const nameOf = (year: number, id = '') => `clusters/c/${year}0101T000000Z.${'u'.repeat(22)}${id}`
+    const names = [nameOf(2001, '.10-ab'), nameOf(2002, '.9-cd'), nameOf(2004), nameOf(2003)]
+    for (const name of names) await store.put(name, [])
+    expect((await listSnapshots(store)).map(({ name }) => name)).toEqual(names)
+  }))

@@ -8,6 +8,7 @@
  */
 import type { Timer } from '../../base/clock.ts'
 import type { ObjectStore } from '../../base/objects/object-store.ts'
+import type { Random } from '../../base/random.ts'
 import { KV_TOPIC } from '../../kv/region/region-log.ts'
 import {
   encodeSnapshot,
@@ -18,6 +19,7 @@ import {
   snapshotName,
 } from '../../storage/remote/cluster-snapshot.ts'
 import type { DeleteDelay } from '../../storage/remote/delete-delay.ts'
+import { newObjectId } from '../../storage/remote/names.ts'
 import type { BrokerContext } from '../context.ts'
 import type { Leaders } from '../requests/broker-request.ts'
 import { TOO_LARGE, takeSnapshot } from './take-snapshot.ts'
@@ -40,6 +42,7 @@ export interface SnapshotsOptions {
 
 export class Snapshots {
   readonly #options: SnapshotsOptions
+  readonly #random: Random
   readonly #closing = new AbortController()
   #timer: Timer | undefined
   #dueAt = 0
@@ -52,6 +55,7 @@ export class Snapshots {
 
   constructor(options: SnapshotsOptions) {
     this.#options = options
+    this.#random = options.broker.random.fork('snapshots')
     this.#schedule()
   }
 
@@ -107,23 +111,25 @@ export class Snapshots {
     this.#excess = Object.values(TOO_LARGE).filter(text => snapshot.leftOut.includes(text))
     // A deposed controller would put old facts under the newest name.
     if (broker.cluster.hasOthers) await broker.cluster.confirmController()
-    const own = await this.#listOwn(store, 'cluster')
-    if (own.length === 0 && Object.values(snapshot).every(entries => entries.length === 0)) return
+    const own = await this.#listOwn(store)
+    const newest = own.find(({ kind }) => kind === 'cluster')
+    if (!newest && Object.values(snapshot).every(entries => entries.length === 0)) return
     const file = await encodeSnapshot(snapshot, broker.turnBudget)
-    if (own[0] && file.equals(await store.get(own[0].name))) return
+    // With a time in the future, a restore would take the topics that are created later for deleted ones.
+    if (newest && newest.timeMs <= broker.clock.wall() && file.equals(await store.get(newest.name))) return
     await store.put(this.#nameAfter(own), [file])
   }
 
   async #prune(store: ObjectStore): Promise<void> {
     const { delay } = this.#options
-    const own = await this.#listOwn(store, 'cluster', 'kv', 'kv part')
+    const own = await this.#listOwn(store)
     const ofKind = (kind: SnapshotObject['kind']) => own.filter(one => one.kind === kind)
-    const keptTimes = ofKind('kv')
-      .slice(0, KV_SNAPSHOTS_KEPT)
-      .map(({ timeMs }) => timeMs)
+    const keptKv = ofKind('kv').slice(0, KV_SNAPSHOTS_KEPT)
     const old = [
       ...ofKind('cluster').slice(SNAPSHOTS_KEPT),
-      ...[...ofKind('kv'), ...ofKind('kv part')].filter(({ timeMs }) => !keptTimes.includes(timeMs)),
+      ...[...ofKind('kv'), ...ofKind('kv part')].filter(
+        ({ name }) => !keptKv.some(kept => name.startsWith(kept.name)),
+      ),
     ]
     delay.track(old)
     for (const { name } of old) if (delay.isOver(name)) await store.delete(name)
@@ -136,7 +142,7 @@ export class Snapshots {
     await replica.store.whenCurrent()
     const { revision } = replica.store
     if (revision === this.#kvRevision) return
-    const own = await this.#listOwn(store, 'kv', 'kv part')
+    const own = await this.#listOwn(store)
     const name = `${this.#nameAfter(own)}.kv`
     const { sendSnapshot } = await import('../../kv/backup/store-moment.ts')
     let [blobs, bytes, parts] = [[] as Buffer[], 0, 0]
@@ -156,16 +162,15 @@ export class Snapshots {
     this.#kvRevision = revision
   }
 
-  async #listOwn(store: ObjectStore, ...kinds: SnapshotObject['kind'][]): Promise<SnapshotObject[]> {
+  async #listOwn(store: ObjectStore): Promise<SnapshotObject[]> {
     const { clusterId, clusterUuid } = this.#options.broker.cluster
     const all = await listSnapshots(store, snapshotFolder(clusterId))
-    return all.filter(one => one.clusterUuid === clusterUuid && kinds.includes(one.kind))
+    return all.filter(one => one.clusterUuid === clusterUuid)
   }
 
-  /** Returns a name that is newer than all of these, even if the clock has gone back. */
   #nameAfter([newest]: readonly SnapshotObject[]): string {
     const { cluster, clock } = this.#options.broker
-    const timeMs = Math.max(clock.wall(), (newest?.timeMs ?? 0) + 1_000)
-    return snapshotName(cluster.clusterId, cluster.clusterUuid!, timeMs)
+    const id = newObjectId((newest?.version ?? 0) + 1, this.#random)
+    return snapshotName(cluster.clusterId, cluster.clusterUuid!, clock.wall(), id)
   }
 }

@@ -1,9 +1,12 @@
 /**
  * The names and the format of a cluster's snapshots. They have what a restore needs besides the records.
  *
- *     clusters/<cluster id>/<time>.<cluster UUID>            topics, groups, schemas, settings, perhaps users
- *                           <time>.<cluster UUID>.kv.<n>     a part of a snapshot of the key-value store
- *                           <time>.<cluster UUID>.kv         empty: "all parts are there"
+ *     clusters/<cluster id>/<time>.<cluster UUID>.<id>           topics, groups, schemas, settings, users
+ *                           <time>.<cluster UUID>.<id>.kv.<n>    a part of a snapshot of the key-value store
+ *                           <time>.<cluster UUID>.<id>.kv        empty: "all parts are there"
+ *
+ * The id is `<version>-<random>`, as for a manifest. So a late request overwrites nothing, and a wrong clock
+ * does not change the order of a cluster's snapshots.
  *
  * A cluster that replaces a lost one often has the same id and the same prefix. Its UUID is new, and a
  * cluster removes only objects with its own. `docs/formats/cluster-snapshot.md` describes the contents.
@@ -94,6 +97,8 @@ export interface ClusterSnapshot {
 export interface SnapshotObject {
   readonly name: string
   readonly clusterUuid: string
+  /** 0 for a name without an id, as early versions wrote them. */
+  readonly version: number
   readonly timeMs: number
   readonly kind: 'cluster' | 'kv' | 'kv part'
 }
@@ -101,7 +106,7 @@ export interface SnapshotObject {
 const MAGIC = 'LHCS'
 const VERSION = 1
 const ENTRIES_PER_LINE = 500
-const NAME = /\/(\d{4})(\d\d)(\d\dT\d\d)(\d\d)(\d\d)Z\.([\w-]{22})(\.kv(\.\d+)?)?$/
+const NAME = /\/(\d{4})(\d\d)(\d\dT\d\d)(\d\d)(\d\d)Z\.([\w-]{22})(?:\.(\d+)-[0-9a-f]+)?(\.kv(\.\d+)?)?$/
 
 export function emptySnapshot(): ClusterSnapshot {
   return {
@@ -123,9 +128,9 @@ export function snapshotFolder(clusterId: string): string {
   return `clusters/${clusterId.replace(/[^\w-]/g, '_')}/`
 }
 
-export function snapshotName(clusterId: string, clusterUuid: string, timeMs: number): string {
+export function snapshotName(clusterId: string, clusterUuid: string, timeMs: number, id: string): string {
   const time = new Date(timeMs).toISOString().replace(/[-:]|\.\d+/g, '')
-  return `${snapshotFolder(clusterId)}${time}.${clusterUuid}`
+  return `${snapshotFolder(clusterId)}${time}.${clusterUuid}.${id}`
 }
 
 /** Returns the name of a part. `name` is that of the empty object which says that all parts are there. */
@@ -133,18 +138,22 @@ export function kvPartName(name: string, index: number): string {
   return `${name}.${String(index).padStart(6, '0')}`
 }
 
-/** Returns the objects of snapshots below a prefix, the newest first. */
+/** Returns the objects of snapshots below a prefix, cluster by cluster. The newest of each come first. */
 export async function listSnapshots(store: ObjectStore, prefix = 'clusters/'): Promise<SnapshotObject[]> {
   const found: SnapshotObject[] = []
   for await (const page of listPages(store, prefix)) {
     for (const { name } of page) {
-      const [, year, month, dayAndHour, minute, second, clusterUuid, kv, part] = NAME.exec(name) ?? []
+      const [, year, month, dayAndHour, minute, second, clusterUuid, version = 0, kv, part] =
+        NAME.exec(name) ?? []
       if (clusterUuid === undefined) continue
       const timeMs = Date.parse(`${year}-${month}-${dayAndHour}:${minute}:${second}Z`)
-      found.push({ name, clusterUuid, timeMs, kind: part ? 'kv part' : kv ? 'kv' : 'cluster' })
+      const kind = part ? 'kv part' : kv ? 'kv' : 'cluster'
+      found.push({ name, clusterUuid, version: Number(version), timeMs, kind })
     }
   }
-  return found.sort((a, b) => b.timeMs - a.timeMs)
+  found.sort((a, b) => b.version - a.version || b.timeMs - a.timeMs)
+  const clusters = [...Map.groupBy(found, ({ clusterUuid }) => clusterUuid).values()]
+  return clusters.sort(([a], [b]) => b!.timeMs - a!.timeMs).flat()
 }
 
 /** Returns the parts of a cluster's newest complete snapshot of the key-value store, in order. */
