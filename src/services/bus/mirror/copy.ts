@@ -29,9 +29,12 @@ export interface Copy {
   check(): void
 }
 
-/** Writes the records. The caller commits them. Throws COMPACTED if the store forgets the revision. */
-export async function copy(task: Copy): Promise<void> {
-  await deleteVanished(task)
+/**
+ * Writes the records, which the caller commits, and returns whether the topic had any of the prefix before.
+ * Throws COMPACTED if the store forgets the revision.
+ */
+export async function copy(task: Copy): Promise<boolean> {
+  const hadRecords = await deleteVanished(task)
   for (let rest = task.span, page = await readPage(task, rest); page.length > 0; ) {
     task.check()
     for (const version of page) {
@@ -41,6 +44,7 @@ export async function copy(task: Copy): Promise<void> {
     rest = restOf(rest, page.at(-1)!.key, false)
     page = await readPage(task, rest)
   }
+  return hadRecords
 }
 
 /** Reads the first keys of a span. A view stays open only briefly, so a slow topic pins no snapshot. */
@@ -57,10 +61,11 @@ function readPage({ store, revision }: Copy, span: Span): Promise<Version[]> {
   })
 }
 
-async function deleteVanished(task: Copy): Promise<void> {
+async function deleteVanished(task: Copy): Promise<boolean> {
   /** The keys whose last record has a value, each as its partition, a space and its name. */
   const live = new Set<string>()
   let bytes = 0
+  let hadRecords = false
   const reader = await task.target.read()
   const stop = () => reader.stop()
   const stopListening = onAbort(task.signal, stop)
@@ -68,6 +73,7 @@ async function deleteVanished(task: Copy): Promise<void> {
     for await (const { partition, records } of reader.batches()) {
       for (const { key, value } of records) {
         if (!key || !isIn(key, task.span)) continue
+        hadRecords = true
         const [entry, before] = [`${partition} ${nameOf(key)}`, live.size]
         if (value) live.add(entry)
         else live.delete(entry)
@@ -84,6 +90,7 @@ async function deleteVanished(task: Copy): Promise<void> {
   }
   task.check()
   await deleteUnlessStored(task, live)
+  return hadRecords
 }
 
 async function deleteUnlessStored(task: Copy, live: ReadonlySet<string>): Promise<void> {

@@ -70,6 +70,11 @@ async function recordsIn({ cluster: { client } }: BusScene) {
 const changesIn = async (scene: BusScene) =>
   (await recordsIn(scene)).map(({ key, value }) => (value ? `${key}=${value}` : `${key} deleted`))
 
+function warningOf({ cluster }: BusScene) {
+  const checks = cluster.brokers.get(1)!.health()
+  return checks.find(({ name }) => name === 'mirrors')?.reason
+}
+
 function limitTopic(scene: BusScene, bytes: number) {
   const change = { operation: 'set', name: 'max.message.bytes', value: String(bytes) } as const
   return alterConfigs(scene.cluster.client, { type: 'topic', name: 'keys' }, [change])
@@ -154,10 +159,10 @@ test('an owner that was replaced can commit nothing', () =>
     const open = () => Target.open(scene.cluster.client, { ...MIRROR, name: 'm', id: '1', creator }, 60_000)
     const old = await open()
     await old.delete(bytes('app/a'), 2)
-    await old.commit(2)
+    await old.commit(2, '')
     await old.delete(bytes('app/b'), 3)
     expect((await open()).revision).toBe(2)
-    await expect(old.commit(3)).rejects.toMatchObject({
+    await expect(old.commit(3, '')).rejects.toMatchObject({
       error: expect.stringMatching(/PRODUCER_(FENCED|EPOCH)/),
     })
     expect(await changesIn(scene)).toEqual(['app/a deleted'])
@@ -205,6 +210,36 @@ test('automatic compaction waits for a mirror for a time. Then it copies again, 
     },
     { settings: { 'loggerhead.kv.compaction.retention': '2s', 'loggerhead.kv.compaction.delay.ms': 10_000 } },
   ))
+
+test('a mirror that was stopped during a restore copies again, although the store has kept its revision', () =>
+  play(async (scene, store) => {
+    await put(store, 'app/old')
+    await create(scene)
+    await reach(scene, 2)
+    await limitTopic(scene, 1_000)
+    await put(store, 'app/large', 'x'.repeat(2_000))
+    await reach(scene, 'failing')
+    await scene.cluster.pause(2_000)
+    const kv = { key: bytes('app/new'), value: bytes('v'), createRevision: 2, modRevision: 2, version: 1 }
+    await store.propose({ restore: { replaces: true, revision: 2, changes: [{ kv }] } })
+    await put(store, 'app/next')
+    await reach(scene, 3)
+    expect(await changesIn(scene)).toEqual(['app/old=v', 'app/old deleted', 'app/new=v', 'app/next=v'])
+    expect(warningOf(scene)).toContain('after revision 2')
+  }))
+
+test('health warns if a mirror without a checkpoint finds an earlier copy in its topic', () =>
+  play(async (scene, store) => {
+    await put(store, 'app/a')
+    await create(scene)
+    await reach(scene, 2)
+    expect(warningOf(scene)).toBeUndefined()
+    await scene.fetch(`DELETE ${PATH}`)
+    for (const value of ['missed', 'last']) await put(store, 'app/a', value)
+    await create(scene)
+    await reach(scene, 4)
+    expect(warningOf(scene)).toContain('has no checkpoint')
+  }))
 
 test('the checkpoint outlasts the retention of offsets, and keys keep their partition when the topic grows', () =>
   play(

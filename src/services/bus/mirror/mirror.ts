@@ -12,9 +12,10 @@
  */
 import { waitAtMost } from '../../../base/clock.ts'
 import { onAbort } from '../../../base/connection-fault.ts'
-import { isKvError } from '../../../kv/errors.ts'
+import { isKvError, KvError } from '../../../kv/errors.ts'
 import { EventType } from '../../../kv/messages.ts'
 import type { KvEvent } from '../../../kv/mvcc/write-set.ts'
+import { KV_TOPIC } from '../../../kv/region/region-log.ts'
 import type { KvStore } from '../../../kv/server/kv-store.ts'
 import { StoredChanges } from '../../../kv/server/stored-changes.ts'
 import type { Watcher } from '../../../kv/server/watcher.ts'
@@ -41,8 +42,8 @@ export class Mirror {
   #reason: string | undefined
   #store: KvStore | undefined
   #revision = 0
-  /** A checkpoint whose history is gone. A restored store may have other changes after that revision. */
-  #lostRevision = 0
+  /** The store's timeline from which the records in the topic come. */
+  #timeline = ''
   /** The watcher, while the topic has all changes that it has reported. */
   #idle: Watcher | undefined
   #backoffMs = BACKOFF_MS.min
@@ -108,14 +109,12 @@ export class Mirror {
       target = await Target.open(client, this.definition, host.settings.value('transaction.max.timeout.ms'))
       this.#revision = this.heldRevision = target.revision
       await store.whenCurrent()
-      // A restore may have turned the store back.
-      const isLost = target.revision > store.revision || target.revision === this.#lostRevision
-      if (target.revision === 0 || isLost) await this.#copy(store, target, check)
+      this.#timeline = target.timeline ?? this.#timelineOf(store)
+      if (target.revision === 0 || target.revision > store.revision) await this.#copy(store, target, check)
       for (;;) {
         await this.#follow(store, target, check).catch(error => {
           if (!isKvError(error, 'COMPACTED')) throw error
         })
-        this.#lostRevision = target.revision
         await target.abort()
         await this.#copy(store, target, check)
       }
@@ -129,16 +128,18 @@ export class Mirror {
   async #copy(store: KvStore, target: Target, check: () => void): Promise<void> {
     const { logger, turnBudget: budget } = this.#bus.host
     const { name } = this.definition
-    if (target.revision > 0) {
-      const text = `the store has lost the changes after revision ${target.revision}: the mirror ${name} copies again`
-      logger.warn({ event: 'mirror-copied-again', mirror: name, revision: target.revision }, text)
-    }
+    const fields = { event: 'mirror-copied-again', mirror: name, revision: target.revision }
+    const warn = (reason: string) => logger.warn(fields, `${reason}: the mirror ${name} copies again`)
+    if (target.revision > 0) warn(`the store has lost the changes after revision ${target.revision}`)
     this.#phase = 'copying'
     await store.whenCurrent()
     const { revision } = store
     this.heldRevision = revision
+    this.#timeline = this.#timelineOf(store)
     const span = spanOfMirror(this.definition)
-    await copy({ store, span, revision, target, budget, signal: this.#stop.signal, check })
+    const hadRecords = await copy({ store, span, revision, target, budget, signal: this.#stop.signal, check })
+    if (hadRecords && target.revision === 0)
+      warn('an earlier copy has no checkpoint, so changes may be missing')
     await this.#commit(target, revision, check)
   }
 
@@ -146,6 +147,8 @@ export class Mirror {
   async #follow(store: KvStore, target: Target, check: () => void): Promise<void> {
     const { clock, settings } = this.#bus.host
     const span = spanOfMirror(this.definition)
+    // A restore ends only the watches that are open.
+    if (this.#timeline !== this.#timelineOf(store)) throw new KvError('COMPACTED')
     const options = { span, startRevision: target.revision + 1, isWanted: () => true }
     const watcher = store.watches.open(options, () => this.#wake())
     // The checkpoint is an offset, which expires unless it is committed again.
@@ -190,10 +193,15 @@ export class Mirror {
 
   async #commit(target: Target, revision: number, check: () => void): Promise<void> {
     check()
-    await target.commit(revision)
+    await target.commit(revision, this.#timeline)
     this.#revision = this.heldRevision = revision
     this.#backoffMs = BACKOFF_MS.min
     this.#reason = undefined
+  }
+
+  /** Within one timeline, a revision always means the same. A restore or a new store begins another one. */
+  #timelineOf({ region }: KvStore): string {
+    return [this.#bus.host.findTopic(KV_TOPIC)?.topicId, region.machine.restores].join()
   }
 
   async #sleep(ms: number): Promise<void> {

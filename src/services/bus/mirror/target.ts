@@ -34,6 +34,8 @@ const Checkpoint = v.object({
   topicId: v.string(),
   partitions: v.pipe(v.number(), v.safeInteger(), v.minValue(1)),
   revision: v.pipe(v.number(), v.safeInteger(), v.minValue(1)),
+  /** The store's timeline, to which the revision belongs. Earlier builds did not write it. */
+  timeline: v.optional(v.string()),
 })
 type Checkpoint = v.InferOutput<typeof Checkpoint>
 
@@ -75,6 +77,10 @@ export class Target {
     return this.#checkpoint.revision
   }
 
+  get timeline(): string | undefined {
+    return this.#checkpoint.timeline
+  }
+
   partitionOf(key: Buffer): number {
     return partitionOfKey(key, this.#checkpoint.partitions)
   }
@@ -91,9 +97,9 @@ export class Target {
   }
 
   /** Commits the records since the last commit. They must have all changes up to a revision. */
-  async commit(revision: number): Promise<void> {
+  async commit(revision: number, timeline: string): Promise<void> {
     const { name, topic } = this.#mirror
-    const checkpoint = { ...this.#checkpoint, revision }
+    const checkpoint = { ...this.#checkpoint, revision, timeline }
     await this.#producer.flush().catch(error => this.#explain(error))
     // With the offset −1, Kafka's tools show no lag for a group that reads nothing.
     const at = { topic, partition: 0, offset: -1 }
