@@ -45,6 +45,8 @@ export interface ReaderOptions {
    * callback, `batches` throws the error.
    */
   onUnreadable?: (partition: TopicPartition, error: KafkaError) => void
+  /** Whether an offset before the start of its partition is an error. By default, reading goes on there. */
+  failsBeforeStart?: boolean
   /**
    * Whether nobody else uses the client. After an error, the reader then ends its other requests by closing
    * their connections. With a long `maxWaitMs`, they would hold up the search for the new leader, and the
@@ -335,7 +337,7 @@ export class Reader {
     this.#endPending()
     const [start] = await requireOffsets(this.#client, [progress], Place.START)
     const [end] = await requireOffsets(this.#client, [progress], Place.END)
-    if (progress.offset > end!) {
+    if (progress.offset > end! || (progress.offset < start! && this.#options.failsBeforeStart)) {
       const { topic, partition, offset } = progress
       const reason = `${topic}-${partition} has offsets ${start} to ${end}, so there is no ${offset}`
       throw new KafkaError('OFFSET_OUT_OF_RANGE', reason)

@@ -25,6 +25,7 @@ const CHECKS = new Map([
   ['mirror-copied-again', 'mirrors'],
   ['bucket-events-dropped', 'notifications'],
   ['schemas-deleted', 'deleted schemas'],
+  ['proxy-records-skipped', 'consumer instances'],
 ])
 const WARNING_MS = 3_600_000
 

@@ -5,7 +5,7 @@ import { aclOf } from '../../../../test/support/console-users.ts'
 import { hitsOf } from '../../../../test/support/limit-hits.ts'
 import { createAcls } from '../../../client/admin/acls.ts'
 import { fetchCommitted } from '../../../client/group-offsets.ts'
-import { deleteTopics, growTopics } from '../../../client/topics.ts'
+import { deleteTopics, growTopics, trimPartitions } from '../../../client/topics.ts'
 import { Permission } from '../../../security/acl.ts'
 
 const HEADERS = {
@@ -242,3 +242,20 @@ test('an offset or metadata that Kafka cannot carry is refused as invalid', () =
       expect((await call(scene, `POST ${ONE}/offsets`, { offsets })).status).toBe(400)
     }
   }))
+
+test.each(['latest', 'none'])('with auto.offset.reset=%s, no deleted record is skipped in silence', reset =>
+  BusScene.play(async scene => {
+    const place = { topic: 'orders', partition: 0 }
+    await fill(scene, '1', '2', '3')
+    await create(scene, 'one', { 'auto.offset.reset': reset })
+    await call(scene, `POST ${ONE}/assignments`, { partitions: [place] })
+    await call(scene, `POST ${ONE}/positions/beginning`, { partitions: [place] })
+    await trimPartitions(scene.cluster.client, [{ ...place, offset: 2 }])
+    const { json } = await call(scene, `GET ${ONE}/records`)
+    const checks = scene.cluster.brokers.get(1)!.health()
+    const warning = checks.find(({ name }) => name === 'consumer instances')?.reason
+    expect(reset === 'none' ? json.message : warning).toContain('offsets 0 to 1 of orders-0 were deleted')
+    if (reset === 'none') await call(scene, `POST ${ONE}/positions/beginning`, { partitions: [place] })
+    expect(reset === 'none' ? await poll(scene) : [json[0].value]).toEqual([3])
+  }),
+)

@@ -267,11 +267,24 @@ export class Consumer {
       isolation === 'read-committed' ? await readBounds(this.#client, cursors, isolation) : bounds
     for (const [index, cursor] of cursors.entries()) {
       const known = cursor.position ?? committed.get(keyOf(cursor)) ?? Infinity
-      if (known <= bounds[index]!.end) cursor.position = known
+      const { start, end } = bounds[index]!
+      if (known < start) this.#skipDeleted(cursor, known, start)
+      else if (known <= end) cursor.position = known
       else if (reset !== 'none') cursor.position = stable[index]![reset === 'earliest' ? 'start' : 'end']
       else throw proxyError('ILLEGAL_STATE', `${cursor.topic}-${cursor.partition} has no valid offset: seek`)
       cursor.processed ??= cursor.position
     }
+  }
+
+  /** Even with `latest`, reading goes on at the oldest record, which skips the fewest. */
+  #skipDeleted(cursor: Cursor, from: number, start: number): void {
+    const { group, reset } = this.config
+    const { topic, partition } = cursor
+    const text = `offsets ${from} to ${start - 1} of ${topic}-${partition} were deleted before the group ${group} had read them`
+    if (reset === 'none') throw proxyError('ILLEGAL_STATE', `${text}: seek`)
+    const fields = { event: 'proxy-records-skipped', group, topic, partition }
+    this.#host.logger.limited('proxy-records-skipped', fields, text)
+    cursor.position = start
   }
 
   async #updateAssignment(): Promise<void> {

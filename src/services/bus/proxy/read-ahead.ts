@@ -120,7 +120,12 @@ export class ReadAhead {
       ...cursor,
       offset: buffered.get(cursor) ?? cursor.position!,
     }))
-    this.#reader = new Reader(this.#client, positions, { ...FETCH, isolation, mayRetain })
+    this.#reader = new Reader(this.#client, positions, {
+      ...FETCH,
+      isolation,
+      mayRetain,
+      failsBeforeStart: true,
+    })
     for await (const batch of this.#reader.batches()) {
       this.#add(batch)
       await this.#host.turnBudget.pause()
