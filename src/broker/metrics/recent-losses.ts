@@ -26,6 +26,7 @@ const CHECKS = new Map([
   ['bucket-events-dropped', 'notifications'],
   ['schemas-deleted', 'deleted schemas'],
   ['proxy-records-skipped', 'consumer instances'],
+  ['volume-cache-suspect', 'volume caches'],
 ])
 const WARNING_MS = 3_600_000
 

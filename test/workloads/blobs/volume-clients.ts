@@ -79,6 +79,9 @@ export class VolumeClients extends BlobClients {
         await volume.write('deleteSnapshot', { name })
       await volume.write('release', { isForced: true })
       await volume.write('release', {})
+      // The volume remembers each holder that has left without a goodbye.
+      for (const number of [1, 2])
+        await (await NbdClient.open(...this.route('volumes', 3), `${this.name}/host-${number}`)).disconnect()
       const client = await NbdClient.open(...this.route('volumes', 3), `${this.name}/last`)
       await client.trim(0, client.size).finally(() => client.disconnect())
     })

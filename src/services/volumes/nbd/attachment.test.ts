@@ -36,6 +36,7 @@ test('a holder keeps the volume while it is connected, and its goodbye frees it 
         'info volume-attached: a has attached db',
         'info volume-detached: a has detached db',
         'info volume-attached: b has attached db',
+        expect.stringContaining('warn volume-cache-suspect: b writes db'),
         'info volume-detached: b has detached db',
       ])
     },
@@ -150,4 +151,21 @@ test.each([
       },
       { brokers: 3 },
     ),
+)
+
+test.each([
+  ['destroy', true],
+  ['disconnect', false],
+] as const)('a holder has only read, and returns after another has written: %s warns: %s', (leave, warns) =>
+  playNbd(async ({ open, cluster }) => {
+    const idle = await open('db/b')
+    await idle.read(0, 1)
+    await idle[leave]()
+    const writer = await open('db/a')
+    await writer.write(0, A)
+    await writer.disconnect()
+    await (await open('db/b')).write(1, B)
+    const checks = cluster.brokers.get(1)!.health()
+    expect(checks.some(({ name }) => name === 'volume caches')).toBe(warns)
+  }),
 )

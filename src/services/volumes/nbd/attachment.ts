@@ -28,8 +28,6 @@ export class Attachment {
   #epoch: Promise<number> | undefined
   #renewal: Timer | undefined
   #isAttached = false
-  /** Whether the log may have an attachment of this connection. */
-  isUsed = false
 
   constructor(session: Session, volume: Volume, claim: Claim) {
     this.#session = session
@@ -66,15 +64,15 @@ export class Attachment {
     const attempt = async () => {
       if (host.clock.mono() > deadline) return
       await this.#volume.write('detach', this.#claim)
-      this.#log({ event: 'volume-detached' }, 'detached')
+      if (this.#isAttached) this.#log({ event: 'volume-detached' }, 'detached')
     }
     await hold(host.clock, stopping, attempt).catch(() => {})
   }
 
   async #attach(): Promise<number> {
-    this.isUsed = true
-    const { epoch } = await this.#session.hold(() => this.#volume.write('attach', this.#claim))
+    const { epoch, mayBeStale } = await this.#session.hold(() => this.#volume.write('attach', this.#claim))
     if (!this.#isAttached) this.#log({ event: 'volume-attached' }, 'attached')
+    if (mayBeStale) this.#warnOfCache()
     this.#isAttached = true
     return epoch
   }
@@ -98,6 +96,12 @@ export class Attachment {
       }
     }
     this.#renewal = session.host.clock.after(RENEWAL_MS, renew, 'volume-renewal')
+  }
+
+  #warnOfCache(): void {
+    const [volume, holder] = [this.#volume.name, this.#claim.holder]
+    const text = `${holder} writes ${volume}, which has changed since that holder lost a connection. If its client has reconnected by itself, its cache is stale: unmount the volume, and check its file system`
+    this.#session.host.logger.warn({ event: 'volume-cache-suspect', volume, holder }, text)
   }
 
   #log(event: LogFields, verb: string): void {

@@ -60,7 +60,7 @@ export class ExportResolver {
 
   /** Detaches after `drained`. QEMU does not wait for that before its next process connects. */
   async leave({ volume, attachment }: Export, drained: Promise<void>): Promise<void> {
-    if (!attachment?.isUsed) return drained
+    if (!attachment) return drained
     const left = drained.then(() => attachment.detach())
     this.#leaving.set(left, volume.id)
     await left

@@ -19,6 +19,9 @@ export const LEASE_MS = 10_000
 const FENCED = Buffer.from('f')
 /** Beyond this number, the holder that was fenced first is forgotten. */
 const FENCED_MAX = 1_000
+const IDLE = Buffer.from('o')
+/** Beyond this number, the holder that has opened the volume first is forgotten. */
+const IDLE_MAX = 100
 
 /** A connection that may write. */
 export interface Claim extends Pick<Attachment, 'holder' | 'connection'> {
@@ -35,6 +38,9 @@ export async function open(
   if (requireRule(header, address).isReadOnly) return { size }
   await requireUnfenced(transaction, holder)
   if (attachment.holder !== holder && hasLease(transaction, attachment)) return { size }
+  const idle = await readIdle(transaction)
+  if (!idle.has(holder))
+    putJson(transaction, IDLE, [...idle.set(holder, transaction.offset)].slice(-IDLE_MAX))
   // A holder that is still alive must attach before its next write, and so tells this connection of it.
   putHeader(transaction, { ...header, epoch: transaction.offset })
   return { size, connection: transaction.offset }
@@ -45,8 +51,15 @@ export function probe(transaction: Transaction, claim: Omit<Claim, 'connection'>
   return open(transaction, claim).finally(() => transaction.discard())
 }
 
-/** Returns a new epoch for the writes of a connection. No write with an earlier one is stored from now on. */
-export async function attach(transaction: Transaction, claim: Claim): Promise<{ epoch: number }> {
+/**
+ * Returns a new epoch for the writes of a connection. No write with an earlier one is stored from now on.
+ * `mayBeStale` says that the volume has changed since an earlier connection of the holder, which has neither
+ * written nor said goodbye. That is no reason to refuse: a standby host that has restarted looks the same.
+ */
+export async function attach(
+  transaction: Transaction,
+  claim: Claim,
+): Promise<{ epoch: number; mayBeStale: boolean }> {
   const { holder, connection } = claim
   const header = await requireHeader(transaction)
   const last = header.attachment
@@ -63,7 +76,8 @@ export async function attach(transaction: Transaction, claim: Claim): Promise<{ 
   const epoch = transaction.offset
   const attachment = { holder, connection, epoch, renewed: transaction.tenure }
   putHeader(transaction, { ...header, epoch, attachment })
-  return { epoch }
+  const idleSince = (await endIdle(transaction, holder)) ?? connection
+  return { epoch, mayBeStale: last.holder !== holder && idleSince < last.epoch }
 }
 
 /** Extends the lease. A newer connection of the holder may too, because it attaches only when it writes. */
@@ -81,6 +95,7 @@ export async function detach(transaction: Transaction, claim: Claim): Promise<vo
   const header = await requireHeader(transaction)
   const { connection, renewed } = header.attachment
   if (renewed && connection === claim.connection) putHeader(transaction, ended(transaction, header))
+  await endIdle(transaction, claim.holder)
 }
 
 /** Lets the fenced holders in again. With `isForced`, the present holder is fenced in their place. */
@@ -104,6 +119,20 @@ export function hasLease({ tenure }: Transaction, { renewed }: Attachment): bool
 
 export async function readFenced(view: View): Promise<string[]> {
   return (await readJson<string[]>(view, FENCED)) ?? []
+}
+
+/** Returns the holders that have opened the volume and not written since, with their first connections. */
+async function readIdle(view: View): Promise<Map<string, number>> {
+  return new Map(await readJson<[string, number][]>(view, IDLE))
+}
+
+async function endIdle(transaction: Transaction, holder: string): Promise<number | undefined> {
+  const idle = await readIdle(transaction)
+  const connection = idle.get(holder)
+  if (!idle.delete(holder)) return undefined
+  if (idle.size > 0) putJson(transaction, IDLE, [...idle])
+  else transaction.delete(IDLE)
+  return connection
 }
 
 function ended({ offset }: Transaction, header: Header): Header {

@@ -5,6 +5,7 @@
  *     d block(5) ~generation(4)     data: 4 KiB, or nothing for zeros that hide an older generation
  *     s name                        a snapshot
  *     f                             the holders that have lost the volume without a goodbye
+ *     o                             the holders that have opened it, and neither written nor said goodbye
  *     g                             the progress of the sweep
  *
  * Epochs are offsets in the log. So none is used twice, not even after a restore.
