@@ -125,6 +125,7 @@ function endOf({ startTime = 0, duration = 0 }: TestResult): number {
 
 const QUEUES = ['test/simulation/workers.test.ts', 'test/simulation/queue-failover.test.ts']
 const REGISTRY = [
+  'src/services/registry/state/state.fuzz.test.ts',
   'src/services/registry/registry.test.ts',
   'test/simulation/registry-failover.test.ts',
   'test/simulation/schemas.test.ts',

@@ -78,6 +78,10 @@ export class PartitionSharedLog implements SharedLog {
     return { partitions: image.partitions.length, batchBytesMax }
   }
 
+  get hasPredecessor(): boolean {
+    return this.#parts.cluster.metadata.wereSchemasDeleted
+  }
+
   get localEnd(): number {
     return this.#partition?.log.committedEnd ?? 0
   }

@@ -60,6 +60,8 @@ export interface SharedLog {
   /** Undefined if this broker knows no such topic. */
   readonly topicId: string | undefined
   readonly form: TopicForm | undefined
+  /** Whether an earlier topic with this name was deleted. */
+  readonly hasPredecessor: boolean
   /** End of what this broker's replica knows to be committed. 0 without a replica. */
   readonly localEnd: number
   /** The end of the log, with the records that are not committed yet. Undefined unless this broker leads. */

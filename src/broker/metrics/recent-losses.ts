@@ -27,6 +27,7 @@ const CHECKS = new Map([
   ['schemas-deleted', 'deleted schemas'],
   ['proxy-records-skipped', 'consumer instances'],
   ['volume-cache-suspect', 'volume caches'],
+  ['schema-id-reused', 'imported schemas'],
 ])
 const WARNING_MS = 3_600_000
 

@@ -12,6 +12,7 @@ import { KafkaError } from '../../protocol/errors.ts'
 import { METADATA_TOPIC, SCHEMAS_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { newUuid } from '../../protocol/uuid.ts'
 import { findTopicNameFault } from '../../storage/log/segment-names.ts'
+import { SCHEMAS_DELETED_FEATURE } from '../metadata/feature-level.ts'
 import { ConfigResource, goalOf, type Metadata, type TopicImage } from '../metadata/metadata.ts'
 import { type MetadataChange, newPartition, type ReplicaImage } from '../metadata/metadata-records.ts'
 import type { Authorship } from '../metadata/resource-configs.ts'
@@ -149,6 +150,9 @@ export class Controller {
       { type: 'config', resourceType: ConfigResource.TOPIC, resourceName: name, value: null },
       ...this.#metadata.gaps.deletionsOf(topicId),
       ...followDeletion(this.#metadata, topic),
+      ...(name === SCHEMAS_TOPIC
+        ? [{ type: 'featureLevel', name: SCHEMAS_DELETED_FEATURE, level: 1 } as const]
+        : []),
     ]
   }
 

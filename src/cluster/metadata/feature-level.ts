@@ -20,6 +20,9 @@ export const LEVEL_FEATURE = 'loggerhead.version'
 /** The name of the record that an older cluster gets when it reaches `BALANCER`. It has the level before. */
 export const UPGRADED_FEATURE = 'loggerhead.upgraded.from'
 
+/** The name of the record that says that `_schemas` was deleted once. Older builds ignore it. */
+export const SCHEMAS_DELETED_FEATURE = 'loggerhead.schemas.deleted'
+
 /** The levels, with a line on what each one brings. */
 export const FeatureLevel = {
   /** Everything before levels existed. A cluster without a record of its level has this one. */

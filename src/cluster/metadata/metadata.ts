@@ -21,7 +21,13 @@ import { StoreAccess } from '../../security/store-access.ts'
 import type { OffsetAndEpoch } from '../../storage/log/replica-checkpoint.ts'
 import type { AccessChange } from './access-records.ts'
 import { ClientQuotas } from './client-quotas.ts'
-import { FeatureLevel, LEVEL_FEATURE, levelTooLowText, UPGRADED_FEATURE } from './feature-level.ts'
+import {
+  FeatureLevel,
+  LEVEL_FEATURE,
+  levelTooLowText,
+  SCHEMAS_DELETED_FEATURE,
+  UPGRADED_FEATURE,
+} from './feature-level.ts'
 import { GapTable } from './gap-table.ts'
 import { METADATA_TOPIC_ID } from './metadata-log.ts'
 import {
@@ -139,6 +145,8 @@ export class Metadata {
   clusterUuid: string | undefined
   /** Grows with each change of a registration. */
   brokersRevision = 0
+  /** Whether an earlier `_schemas` has given out ids that no log has any more. */
+  wereSchemasDeleted = false
   #wasUpgraded = false
   #nextProducerId = 0
   #featureLevel: number = FeatureLevel.FIRST
@@ -291,6 +299,7 @@ export class Metadata {
       case 'featureLevel':
         if (change.name === LEVEL_FEATURE) this.#featureLevel = change.level
         if (change.name === UPGRADED_FEATURE) this.#wasUpgraded = true
+        if (change.name === SCHEMAS_DELETED_FEATURE) this.wereSchemasDeleted = true
         return
       case 'clusterUuid':
         this.clusterUuid = change.uuid

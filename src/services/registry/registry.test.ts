@@ -16,6 +16,11 @@ const othersThan = (nodeId: number) => [1, 2, 3].filter(other => other !== nodeI
 const foreign = (subject: string, id: number, schema: string) =>
   records.schema(subject, 1, id, { schemaType: 'AVRO', schema }, false)
 
+function warningOf({ cluster, leader }: RegistryScene, check: string) {
+  const checks = cluster.brokers.get(leader)!.health()
+  return checks.find(({ name }) => name === check)?.reason
+}
+
 async function restartAll(cluster: SimulatedCluster): Promise<void> {
   await Promise.all(cluster.nodes.map(nodeId => cluster.brokers.get(nodeId)!.close()))
   await Promise.all(cluster.nodes.map(nodeId => cluster.start(nodeId)))
@@ -207,7 +212,8 @@ test('a deleted topic empties the registry with a warning, and its ids are not u
     for (const nodeId of [1, 2, 3]) await scene.call(nodeId, 'GET /subjects')
     await deleteTopics(scene.cluster.client, ['_schemas'], { isConfirmed: true })
     expect(await scene.call(1, 'GET /schemas/ids/1')).toMatchObject({ error_code: 40403 })
-    expect(await scene.register(2, 'orders', '"long"')).toMatchObject({ id: 2, version: 1 })
+    const { id, version } = await scene.register(2, 'orders', '"long"')
+    expect([id > JUMPED_MIN, version]).toEqual([true, 1])
     expect(warn).toHaveBeenCalledWith({ event: 'schemas-deleted', subjects: 1 }, expect.any(String))
   }))
 
@@ -296,14 +302,56 @@ test('ids jump after a repair has cut a few records', () =>
     expect((await scene.register(1, 'other', '"string"')).id).toBeGreaterThan(JUMPED_MIN)
   }))
 
-test('the ids of a deleted topic stay used after a restart, once the new topic has a record', () =>
+test('the ids of a deleted topic stay used after a restart, and jump only once', () =>
   play(async scene => {
     for (const subject of ['orders', ':.x:orders']) await scene.register(1, subject, '"int"')
     for (const nodeId of [1, 2, 3]) await scene.call(nodeId, 'GET /subjects')
     await deleteTopics(scene.cluster.client, ['_schemas'], { isConfirmed: true })
-    await scene.register(1, 'orders', '"long"')
     await restartAll(scene.cluster)
-    expect(await scene.register(1, ':.x:orders', '"long"')).toMatchObject({ id: 2 })
+    const { id } = await scene.register(1, 'orders', '"long"')
+    expect(id).toBeGreaterThan(JUMPED_MIN)
+    await restartAll(scene.cluster)
+    expect(await scene.register(1, ':.x:orders', '"long"')).toMatchObject({ id })
+  }))
+
+test('an id that another registry has deleted stays used after compaction has removed its record', () =>
+  play(
+    async scene => {
+      await scene.register(1, 'ours', '"int"')
+      const eager = { 'segment.ms': '100', 'delete.retention.ms': '100', 'min.cleanable.dirty.ratio': '0.01' }
+      await scene.configure('_schemas', eager)
+      const theirs = foreign('theirs', 2, '"string"')
+      for (const record of [theirs, { ...theirs, value: null }, records.mode('', 'READWRITE')]) {
+        await scene.produce(scene.leader, '_schemas', [
+          { ...record, timestamp: scene.cluster.client.clock.wall() },
+        ])
+        await scene.cluster.pause(1_000)
+      }
+      await restartAll(scene.cluster)
+      expect((await scene.register(1, 'next', '"long"')).id).toBeOneOf([3, 4])
+    },
+    () => ({ 'log.cleaner.backoff.ms': 100 }),
+  ))
+
+test('health warns of an import that names a deleted id, but not of one that fills a gap', () =>
+  play(async scene => {
+    await scene.call(1, 'PUT /mode', { mode: 'IMPORT' })
+    await scene.register(1, 'b', { schema: '"int"', id: 2 })
+    await scene.register(1, 'a', { schema: '"long"', id: 1 })
+    expect(warningOf(scene, 'imported schemas')).toBeUndefined()
+    await scene.deleteForGood(1, 'b')
+    await scene.register(1, 'c', { schema: '"string"', id: 2 })
+    expect(warningOf(scene, 'imported schemas')).toContain('the id 2')
+  }))
+
+test('health warns while ids are ahead of the clock, to which the next jump would go', () =>
+  play(async scene => {
+    await scene.register(1, 'orders', '"int"')
+    await deleteTopics(scene.cluster.client, ['_schemas'], { isConfirmed: true })
+    for (const name of 'abcde') await scene.register(1, name, recordWith(name))
+    expect(warningOf(scene, 'schema ids')).toContain('ahead of the clock')
+    await scene.cluster.pause(5_000)
+    expect(warningOf(scene, 'schema ids')).toBeUndefined()
   }))
 
 test('odd bodies get an error of the API, or are taken as Confluent takes them', () =>

@@ -8,6 +8,7 @@
  *     analyzer ─► threads with `src/schemas`, for all work on the texts of schemas
  */
 
+import { clockValue } from '../../base/counter-jump.ts'
 import type { HealthCheck } from '../../broker/metrics/health.ts'
 import type { Service, ServiceHost } from '../service.ts'
 import { RegistryAccess } from './access.ts'
@@ -20,6 +21,9 @@ import { RecordCheck } from './record-check.ts'
 import type { settings } from './settings.ts'
 import { LIMITS, type Limits, type RegistryError } from './state/errors.ts'
 import { findByTag, resolveStored } from './state/queries.ts'
+
+/** Ids that are further ahead of the clock come from an import, and waiting does not help. */
+const LEAD_SECONDS_MAX = 7 * 86_400
 
 export async function open(host: ServiceHost<typeof settings>): Promise<Service> {
   const { clock, logger, openThread } = host
@@ -70,7 +74,7 @@ export async function open(host: ServiceHost<typeof settings>): Promise<Service>
       // Otherwise this broker would find the old ids until it hears of the deletion.
       if (store.state.end > 0) await store.sync()
     },
-    health: () => healthOf(store),
+    health: () => [...healthOf(store), ...healthOfIds(store, clock.wall())],
     close() {
       store.close()
       analyzer.close()
@@ -85,6 +89,14 @@ function healthOf({ obstacle, state: { skipped } }: SchemaStore): HealthCheck[] 
     ? `takes no writes: ${obstacle}`
     : `_schemas has skipped records, at offset ${[...skipped.values()].join(', ')}: produce a good record or a tombstone with each key`
   return [{ name: 'schemas', ok: true, reason }]
+}
+
+/** A jump goes to the clock, so it repeats the lost ids that were ahead of it. */
+function healthOfIds({ state }: SchemaStore, wallMs: number): HealthCheck[] {
+  const lead = Math.max(0, ...state.highestIds.values()) - clockValue(wallMs, 1)
+  if (lead <= 0 || lead > LEAD_SECONDS_MAX) return []
+  const reason = `ids are ahead of the clock: a restore or a deletion of _schemas in the next ${lead} s could give some out again`
+  return [{ name: 'schema ids', ok: true, reason }]
 }
 
 function registerMetrics(

@@ -183,9 +183,19 @@ export class Follower {
     for (let tries = 0; tries < 2 || clock.mono() < deadlineMs; tries++) {
       const copy = new StateReplica(place?.topicId, new RegistryState(pastTopics.highestIds))
       if (place) await this.#read(copy, place, true)
-      if (!copy.isStale) return copy
+      if (copy.isStale) continue
+      if (place) this.#skipUnknownIds(copy.state)
+      return copy
     }
     throw new KafkaError('REQUEST_TIMED_OUT', '_schemas is compacted more often than it can be read')
+  }
+
+  #skipUnknownIds(state: RegistryState): void {
+    const { log, clock, pastTopics } = this.#options
+    state.skipCompactedIds()
+    // Only a reset reads a topic to its end before it deletes it.
+    const followsDeletion = log.hasPredecessor && pastTopics.resetIds.size === 0
+    if (followsDeletion && state.savedIds.size === 0) state.jumpIds(clock.wall())
   }
 
   #leaveTopic(): void {

@@ -46,6 +46,7 @@ export class SchemaStore {
       log,
       follower,
       clock,
+      logger,
       decide: (state, command, deadlineMs, held) =>
         decide({ ...this.#inspect(state, deadlineMs), held }, command),
     })

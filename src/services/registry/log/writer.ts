@@ -12,6 +12,7 @@
  */
 
 import { type Clock, nextTurn, pause } from '../../../base/clock.ts'
+import type { Logger } from '../../../base/logger.ts'
 import type { Owner } from '../../../base/owner-quota.ts'
 import { Semaphore } from '../../../base/semaphore.ts'
 import type { SharedLog } from '../../../broker/internal-topics/shared-log.ts'
@@ -28,6 +29,7 @@ export interface WriterOptions {
   readonly log: SharedLog
   readonly follower: Follower
   readonly clock: Clock
+  readonly logger: Logger
   /** Rejects with a `RegistryError` to refuse a command, or if it is not decided at `deadlineMs`. */
   decide(state: RegistryState, command: Command, deadlineMs: number, held?: Usage): Promise<Decision>
 }
@@ -119,7 +121,7 @@ export class Writer {
             'the registry has too many writes, and has not made this one: try again',
           )
         const before = usageOf(copy.state)
-        const { records, response } = await decide(
+        const { records, response, reused } = await decide(
           copy.state,
           command,
           deadlineMs,
@@ -134,6 +136,7 @@ export class Writer {
         }
         if (offset === undefined) continue
         this.#usage.note(owner, before, usageOf(copy.state))
+        if (reused) this.#warnOfReuse(reused)
         return end({ response })
       } catch (error) {
         if (error instanceof RegistryError)
@@ -148,6 +151,11 @@ export class Writer {
         throw error
       }
     }
+  }
+
+  #warnOfReuse({ subject, id }: NonNullable<Decision['reused']>): void {
+    const text = `an import into ${subject} names the id ${id}, which a deleted schema may have had. Unless it is the same schema, older records with this id are misread`
+    this.#options.logger.limited('schema-id-reused', { event: 'schema-id-reused', subject, id }, text)
   }
 
   /** Resolves with a copy that has the whole log of this leader. Rejects if this broker does not lead. */

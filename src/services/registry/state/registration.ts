@@ -24,13 +24,15 @@ import {
 import { configOf, findVersion, liveVersionsOf, modeOf, type View } from './queries.ts'
 import { type RegistryRecord, records } from './records.ts'
 import { bytesOf, type Definition, guidOf, isSameDefinition, LATEST } from './schema-definition.ts'
-import { ENTRY_BYTES, type RegistryState, type Version, versionsIn } from './state.ts'
+import { ENTRY_BYTES, INT32_MAX, type RegistryState, type Version, versionsIn } from './state.ts'
 import { contextOf, DEFAULT_CONTEXT, requireSubject } from './subjects.ts'
 
 export interface Decision {
   /** They may be made one by one, while the earlier ones are applied. */
   readonly records: Iterable<RegistryRecord>
   readonly response: unknown
+  /** The id of an import, if it may have meant another schema before. */
+  readonly reused?: { readonly subject: string; readonly id: number }
 }
 
 export interface Registration extends Proposal {
@@ -47,7 +49,6 @@ export interface Registered extends Definition {
   readonly guid: string
 }
 
-const INT32_MAX = 2 ** 31 - 1
 /** Number of reasons in the message of a refusal. */
 const REASONS_MAX = 10
 
@@ -172,6 +173,7 @@ function addVersion(
       ...replaced.flatMap(one => state.tombstonesOf({ keytype: 'SCHEMA', subject, version: one.version })),
     ],
     response: { id, version, guid: guidOf(definition), ...definition } satisfies Registered,
+    ...(!known && state.mayHaveHad(context, id) && { reused: { subject, id } }),
   }
 }
 

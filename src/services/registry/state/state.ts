@@ -6,8 +6,8 @@
  *                            GUID
  *
  * Invariants:
- * - Only `apply` changes the state. It parses no schema, and demands no order that compaction could destroy.
- *   So the state is the same after any compaction.
+ * - Only `apply` changes the state, except that ids can be skipped. It parses no schema, and demands no order
+ *   that compaction could destroy. So the state is the same after any compaction.
  * - A schema exists while a version has it, even a soft-deleted one. Its id never means another one
  * meanwhile.
  * - `nextId` is above every id that a record has ever had, and above those of records that were lost.
@@ -58,6 +58,9 @@ type Mutable<T> = { -readonly [Name in keyof T]: T[Name] }
 export const ENTRY_BYTES = 500
 /** After a restore or a forced recovery, offsets jump by more than this. Compaction leaves no such gap. */
 const LOSS_OFFSETS = 500_000_000
+/** No registry has deleted more schemas between two records of ids. */
+const COMPACTED_IDS_MAX = 1_000_000
+export const INT32_MAX = 2 ** 31 - 1
 const SKIPPED_MAX = 10
 const NONE: readonly never[] = []
 
@@ -90,6 +93,8 @@ export class RegistryState {
   readonly #liveVersions = new LongKeyMap<number>()
   /** Other spellings of a key than ours, for which the log has records. */
   readonly #spellings = new LongKeyMap<Set<string>>()
+  /** The number of offsets whose records were applied, or lie before a record of ids or a loss. */
+  #knownOffsets = 0
 
   /** `highestIds` are those of an earlier topic, which clients may still have in their caches. */
   constructor(highestIds: ReadonlyMap<string, number> = new Map()) {
@@ -139,6 +144,31 @@ export class RegistryState {
     return 1 + Math.max(this.highestIds.get(context) ?? 0, this.highestIds.get(ANY_CONTEXT) ?? 0)
   }
 
+  /** Returns whether an id that no schema has may have belonged to one that was deleted or lost. */
+  mayHaveHad(context: string, id: number): boolean {
+    const ids = this.hasUnsavedIds ? this.highestIds : this.savedIds
+    return id <= Math.max(ids.get(context) ?? 0, ids.get(ANY_CONTEXT) ?? 0)
+  }
+
+  /** Skips the ids that an unknown number of lost records may have had. */
+  jumpIds(wallMs: number): void {
+    this.hasUnsavedIds = true
+    this.highestIds.set(ANY_CONTEXT, jumpFrom(Math.max(0, ...this.highestIds.values()), wallMs, 1))
+  }
+
+  /**
+   * Skips an id for each record that compaction has removed since the last record of ids. Another registry
+   * writes no such record before a hard delete.
+   */
+  skipCompactedIds(): void {
+    const count = Math.min(this.end - this.#knownOffsets, COMPACTED_IDS_MAX)
+    if (count === 0) return
+    this.hasUnsavedIds = true
+    this.#knownOffsets = this.end
+    this.#noteId(ANY_CONTEXT, 0)
+    for (const [context, id] of this.highestIds) this.#noteId(context, Math.min(id + count, INT32_MAX))
+  }
+
   /** Returns the tombstones that remove a key for good: one for each of its spellings. */
   tombstonesOf(key: Key): RegistryRecord[] {
     const ours = keyText(key)
@@ -155,10 +185,10 @@ export class RegistryState {
 
   #apply(record: LoggedText): string | undefined {
     if (record.isLoss || record.offset - this.end > LOSS_OFFSETS) {
-      this.hasUnsavedIds = true
-      const highest = Math.max(0, ...this.highestIds.values())
-      this.highestIds.set(ANY_CONTEXT, jumpFrom(highest, record.timestamp, 1))
+      this.jumpIds(record.timestamp)
+      this.#knownOffsets = record.offset
     }
+    this.#knownOffsets++
     this.end = record.offset + 1
     if (record.key === null) return undefined
     this.broken.delete(record.key)
@@ -196,6 +226,7 @@ export class RegistryState {
         return void (value ? this.contexts.add(key.context) : this.contexts.delete(key.context))
       case 'NOOP':
         this.savedIds.clear()
+        if (value) this.#knownOffsets = this.end
         for (const [context, id] of value ? values.ids(value) : NONE) {
           this.savedIds.set(context, id)
           this.#noteId(context, id)
