@@ -3,6 +3,7 @@
  *
  * @module-tag system
  */
+
 import { describe, expect, test } from 'vitest'
 import { restoreSnapshot, takeSnapshot } from '../../test/simulation/operator.ts'
 import { BackupWitness } from '../../test/support/backup-witness.ts'
@@ -19,7 +20,7 @@ import {
 import { JUMPED_MIN } from '../base/counter-jump.ts'
 import { replaceFile } from '../base/disk.ts'
 import { silentLogger } from '../base/logger.ts'
-import { ElectionType, electLeaders } from '../client/admin/elections.ts'
+import { electLeaders } from '../client/admin/elections.ts'
 import { reassignPartitions } from '../client/admin/reassignments.ts'
 import { Producer } from '../client/producer.ts'
 import { Reader } from '../client/reader.ts'
@@ -27,6 +28,7 @@ import { createTopics, deleteTopics } from '../client/topics.ts'
 import { findEnds } from '../cluster/backup/append-pauses.ts'
 import { findMoment } from '../cluster/backup/consistent-cut.ts'
 import { FeatureLevel } from '../cluster/metadata/feature-level.ts'
+import { ElectionType } from '../protocol/messages/elect-leaders.ts'
 import { CUT_FILE, PIN_MS, REQUEST_FILE } from '../storage/directory/cut-files.ts'
 import { repairPartition } from '../storage/directory/repair.ts'
 import { repairCopy } from '../storage/directory/restore-copy.ts'

@@ -3,6 +3,7 @@
  *
  * @module-tag system
  */
+
 import { expect, test } from 'vitest'
 import { cutLog, restoreSnapshot, takeSnapshot } from '../../test/simulation/operator.ts'
 import { entriesOf } from '../../test/simulation/replica-watch.ts'
@@ -12,10 +13,11 @@ import { OperatedCluster } from '../../test/support/operated-cluster.ts'
 import { SimulatedCluster } from '../../test/support/simulated-cluster.ts'
 import type { MemoryDisk } from '../base/memory/memory-disk.ts'
 import { alterConfigs } from '../client/admin/configs.ts'
-import { ElectionType, electLeaders } from '../client/admin/elections.ts'
+import { electLeaders } from '../client/admin/elections.ts'
 import { reassignPartitions } from '../client/admin/reassignments.ts'
 import { commitOffsets, fetchCommitted } from '../client/group-offsets.ts'
 import { deleteTopics } from '../client/topics.ts'
+import { ElectionType } from '../protocol/messages/elect-leaders.ts'
 import { InitProducerId } from '../protocol/messages/init-producer-id.ts'
 import { buildBatch } from '../protocol/record.ts'
 import { newPartition } from './metadata/metadata-records.ts'

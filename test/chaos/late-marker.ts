@@ -6,14 +6,14 @@
  *
  * The marker of the aborted transaction is among these frames. It must not end the one with A.
  */
+
 import { sleep, until } from '../../compat-tests/support/process.ts'
-import { ElectionType } from '../../src/client/admin/elections.ts'
 import { reassignPartitions } from '../../src/client/admin/reassignments.ts'
 import type { KafkaClient } from '../../src/client/kafka-client.ts'
 import { Place, requireOffsets } from '../../src/client/offsets.ts'
 import { Reader } from '../../src/client/reader.ts'
 import { createTopics, deleteTopics } from '../../src/client/topics.ts'
-import { ElectLeaders } from '../../src/protocol/messages/elect-leaders.ts'
+import { ElectionType, ElectLeaders } from '../../src/protocol/messages/elect-leaders.ts'
 import { FindCoordinator } from '../../src/protocol/messages/find-coordinator.ts'
 import { TransactionalClient } from '../support/transactional-client.ts'
 import { type Cluster, host } from './cluster.ts'

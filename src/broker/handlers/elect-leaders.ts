@@ -20,21 +20,19 @@ import type { Cluster } from '../../cluster/cluster.ts'
 import { nodesOf, type TopicImage } from '../../cluster/metadata/metadata.ts'
 import type { AdoptionOptions } from '../../cluster/tier/adoption.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
-import { ElectLeaders } from '../../protocol/messages/elect-leaders.ts'
+import { ElectionType, ElectLeaders } from '../../protocol/messages/elect-leaders.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
 import type { BrokerContext } from '../context.ts'
 import { handler } from '../requests/handler.ts'
 import { budgetOf } from '../requests/metered-request.ts'
 import { type WireError, wireErrorOf } from '../requests/wire-error.ts'
 
-const PREFERRED = 0
-const UNCLEAN = 1
-const UNCLEAN_OR_EMPTY = 100
+const { PREFERRED, UNCLEAN, UNCLEAN_OR_EMPTY } = ElectionType
 const ADOPTIONS: Readonly<Record<number, AdoptionOptions>> = {
-  101: { isForced: false, discards: false },
-  102: { isForced: true, discards: false },
-  103: { isForced: false, discards: true },
-  104: { isForced: true, discards: true },
+  [ElectionType.ADOPT]: { isForced: false, discards: false },
+  [ElectionType.ADOPT_BY_FORCE]: { isForced: true, discards: false },
+  [ElectionType.DISCARD]: { isForced: false, discards: true },
+  [ElectionType.DISCARD_BY_FORCE]: { isForced: true, discards: true },
 }
 const CONCURRENT_ADOPTIONS = 16
 
@@ -48,7 +46,7 @@ export const electLeaders = handler(ElectLeaders, {
     if (subscription) return { replicaElectionResults: [], ...(await takeOver(subscription, broker)) }
     const adoption = ADOPTIONS[electionType]
     if (adoption) return adoptAll(topicPartitions ?? [], adoption, broker)
-    if (![PREFERRED, UNCLEAN, UNCLEAN_OR_EMPTY].includes(electionType)) {
+    if (![PREFERRED, UNCLEAN, UNCLEAN_OR_EMPTY].some(type => type === electionType)) {
       const errorMessage = `Unknown election type ${electionType}`
       const refusal = { errorCode: ErrorCode.INVALID_REQUEST, errorMessage }
       return { errorCode: refusal.errorCode, ...answer(topicPartitions ?? [], () => refusal) }

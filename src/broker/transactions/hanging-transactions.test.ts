@@ -1,6 +1,7 @@
 /**
  * @module-tag system
  */
+
 import { expect, test } from 'vitest'
 import { interceptCalls } from '../../../test/support/intercept-calls.ts'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
@@ -11,12 +12,11 @@ import {
   startProducer,
 } from '../../../test/support/transaction-scenes.ts'
 import type { TransactionalClient } from '../../../test/support/transactional-client.ts'
-import { ElectionType } from '../../client/admin/elections.ts'
 import { fetchCommitted } from '../../client/group-offsets.ts'
 import { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import { recoverQuorum } from '../../cluster/membership/recover-quorum.ts'
 import { GROUP_TOPIC, TRANSACTION_TOPIC } from '../../protocol/internal/topic-names.ts'
-import { ElectLeaders } from '../../protocol/messages/elect-leaders.ts'
+import { ElectionType, ElectLeaders } from '../../protocol/messages/elect-leaders.ts'
 import { requireIdentity } from '../../storage/directory/data-folder.ts'
 
 /** Time for several searches. */

@@ -1,6 +1,7 @@
 /** Lets a cluster that runs on a copy take over the bucket of its original. Only Loggerhead can. */
+
 import { KafkaError } from '../../protocol/errors.ts'
-import { ElectLeaders } from '../../protocol/messages/elect-leaders.ts'
+import { ElectionType, ElectLeaders } from '../../protocol/messages/elect-leaders.ts'
 import type { BrokerConnection } from '../broker-connection.ts'
 import { partitionsOf } from '../cluster-view.ts'
 import { errorOf, requireSuccess } from '../error-response.ts'
@@ -8,7 +9,6 @@ import type { KafkaClient } from '../kafka-client.ts'
 import { askLeaders, type Outcome } from '../leader-requests.ts'
 import { keyOf, numbersByTopic, type TopicPartition } from '../topic-partition.ts'
 import { alterConfigs, describeConfigs } from './configs.ts'
-import { ElectionType } from './elections.ts'
 
 /** Each partition costs its leader a few requests to the store, and all must fit into the timeout. */
 const PARTITIONS_PER_REQUEST = 64

@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
 import { pause } from '../../base/clock.ts'
-import { ElectionType, electLeaders } from './elections.ts'
+import { ElectionType } from '../../protocol/messages/elect-leaders.ts'
+import { electLeaders } from './elections.ts'
 
 test('an unclean election succeeds although the survivor needs seconds to take over', () =>
   SimulatedCluster.play(async cluster => {

@@ -1,26 +1,8 @@
 /** Asks the cluster to elect leaders. */
-import { ElectLeaders } from '../../protocol/messages/elect-leaders.ts'
+import { ElectionType, ElectLeaders } from '../../protocol/messages/elect-leaders.ts'
 import { errorOf, requireSuccess } from '../error-response.ts'
 import type { KafkaClient } from '../kafka-client.ts'
 import { keyOf, numbersByTopic, type PartitionOutcome, type TopicPartition } from '../topic-partition.ts'
-
-/** Kafka's numbers for the kinds of elections. */
-export const ElectionType = {
-  /** The preferred leader takes over, if its replica is in sync. */
-  PREFERRED: 0,
-  /** A replica may lead that lacks acknowledged records. */
-  UNCLEAN: 1,
-  /**
-   * Loggerhead's own: as `UNCLEAN`, but a partition of which no copy is left begins again without records.
-   */
-  UNCLEAN_OR_EMPTY: 100,
-  /** Loggerhead's own: the leader takes over from the one that has last written to the bucket. */
-  ADOPT: 101,
-  ADOPT_BY_FORCE: 102,
-  /** As these two, but the records that the other leader has uploaded are given up. */
-  DISCARD: 103,
-  DISCARD_BY_FORCE: 104,
-} as const
 
 /** Elects the leaders of some partitions, or of all (null). Returns the result for each partition. */
 export async function electLeaders(

@@ -3,15 +3,17 @@
  *
  * @module-tag system
  */
+
 import { describe, expect, test } from 'vitest'
 import { cutLog, recoverFolder, restoreSnapshot, takeSnapshot } from '../../../test/simulation/operator.ts'
 import { copyFolder } from '../../../test/support/copied-folder.ts'
 import { damageFile } from '../../../test/support/file-damages.ts'
 import { forgetWhileAnotherLags, OperatedCluster } from '../../../test/support/operated-cluster.ts'
 import { readWhole } from '../../base/disk.ts'
-import { ElectionType, electLeaders } from '../../client/admin/elections.ts'
+import { electLeaders } from '../../client/admin/elections.ts'
 import { reassignPartitions } from '../../client/admin/reassignments.ts'
 import { commitOffsets, fetchCommitted } from '../../client/group-offsets.ts'
+import { ElectionType } from '../../protocol/messages/elect-leaders.ts'
 import { requireIdentity } from '../../storage/directory/data-folder.ts'
 import { repairPartition } from '../../storage/directory/repair.ts'
 import { followRecovery } from '../membership/recover-quorum.ts'

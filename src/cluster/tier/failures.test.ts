@@ -3,15 +3,17 @@
  *
  * @module-tag system
  */
+
 import { describe, expect, test } from 'vitest'
 import type { StoreCall } from '../../../test/support/memory-object-store.ts'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
 import { TIERED, TIERING, TierScene } from '../../../test/support/tier-scene.ts'
 import { TransactionalClient } from '../../../test/support/transactional-client.ts'
-import { ElectionType, electLeaders } from '../../client/admin/elections.ts'
+import { electLeaders } from '../../client/admin/elections.ts'
 import { reassignPartitions } from '../../client/admin/reassignments.ts'
 import { deleteTopics } from '../../client/topics.ts'
 import { KafkaError } from '../../protocol/errors.ts'
+import { ElectionType } from '../../protocol/messages/elect-leaders.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { PeerMethod } from '../links/peer-methods.ts'
 

@@ -5,6 +5,24 @@
  */
 import { api, arrayOf, int8, int16, int32, OWN_TAGS, string } from '../schema.ts'
 
+/** Kafka's numbers for the kinds of elections. */
+export const ElectionType = {
+  /** The preferred leader takes over, if its replica is in sync. */
+  PREFERRED: 0,
+  /** A replica may lead that lacks acknowledged records. */
+  UNCLEAN: 1,
+  /**
+   * Loggerhead's own: as `UNCLEAN`, but a partition of which no copy is left begins again without records.
+   */
+  UNCLEAN_OR_EMPTY: 100,
+  /** Loggerhead's own: the leader takes over from the one that has last written to the bucket. */
+  ADOPT: 101,
+  ADOPT_BY_FORCE: 102,
+  /** As these two, but the records that the other leader has uploaded are given up. */
+  DISCARD: 103,
+  DISCARD_BY_FORCE: 104,
+} as const
+
 export const ElectLeaders = api(43, 'ElectLeaders', {
   versions: [0, 2],
   flexibleSince: 2,

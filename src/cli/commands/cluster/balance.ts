@@ -2,8 +2,9 @@
  * `loggerhead cluster balance`: distributes partitions evenly over the brokers, and changes how many replicas
  * they have. Uses only Kafka's protocol.
  */
+
 import type { Command } from 'commander'
-import { ElectionType, electLeaders } from '../../../client/admin/elections.ts'
+import { electLeaders } from '../../../client/admin/elections.ts'
 import { topicContents } from '../../../client/admin/log-dirs.ts'
 import { readPlaces } from '../../../client/admin/reassignments.ts'
 import type { TopicView } from '../../../client/cluster-view.ts'
@@ -13,6 +14,7 @@ import { inOrder, keyOf, type TopicPartition } from '../../../client/topic-parti
 import { replicasToKeep } from '../../../cluster/balance/goal.ts'
 import type { Broker, PlacedPartition } from '../../../cluster/balance/layout.ts'
 import { copiesOf, type Move, PLANNER_CLIENT_ID, planAtOnce } from '../../../cluster/balance/plan.ts'
+import { ElectionType } from '../../../protocol/messages/elect-leaders.ts'
 import { isOnEveryBroker } from '../../../services/catalogue.ts'
 import { changeDrained, locate, readDrained } from '../../balance/brokers.ts'
 import { executeMoves, type Moved } from '../../balance/execute-moves.ts'

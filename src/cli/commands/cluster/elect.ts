@@ -1,8 +1,10 @@
 /** `loggerhead cluster elect`: lets preferred leaders take over, or elects leaders that may lack records. */
+
 import type { Command } from 'commander'
-import { ElectionType, electLeaders } from '../../../client/admin/elections.ts'
+import { electLeaders } from '../../../client/admin/elections.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { inOrder } from '../../../client/topic-partition.ts'
+import { ElectionType } from '../../../protocol/messages/elect-leaders.ts'
 import { isConfirmed } from '../../confirm.ts'
 import { type ClusterOptions, clusterAction } from '../../connect/cluster-options.ts'
 import { printPartitionOutcomes } from '../../output/outcomes.ts'

@@ -4,11 +4,13 @@
  * There are two steps, because the metadata and each partition have majorities of their own. The first one
  * needs the folder of a stopped broker (`recover-folder`), the second one a cluster that has a controller.
  */
+
 import type { Command } from 'commander'
-import { ElectionType, electLeaders } from '../../../client/admin/elections.ts'
+import { electLeaders } from '../../../client/admin/elections.ts'
 import { findMoving, targetOf } from '../../../client/admin/reassignments.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { inOrder, keyOf, type TopicPartition } from '../../../client/topic-partition.ts'
+import { ElectionType } from '../../../protocol/messages/elect-leaders.ts'
 import { isOnEveryBroker } from '../../../services/catalogue.ts'
 import { lacksMajority, seeNodes, votersLeft } from '../../cluster-health.ts'
 import { isConfirmed } from '../../confirm.ts'

@@ -1,17 +1,19 @@
 /**
  * @module-tag system
  */
+
 import { expect, test } from 'vitest'
 import { type BusClient, BusScene } from '../../../../test/support/bus-scene.ts'
 import { basicLogin } from '../../../../test/support/console-users.ts'
 import { hitsOf } from '../../../../test/support/limit-hits.ts'
 import { storedRecords } from '../../../../test/support/stored-records.ts'
 import { alterConfigs } from '../../../client/admin/configs.ts'
-import { ElectionType, electLeaders } from '../../../client/admin/elections.ts'
+import { electLeaders } from '../../../client/admin/elections.ts'
 import { setPassword } from '../../../client/admin/users.ts'
 import { partitionOfKey } from '../../../client/murmur2.ts'
 import { Producer } from '../../../client/producer.ts'
 import { createTopics, deleteTopics, growTopics } from '../../../client/topics.ts'
+import { ElectionType } from '../../../protocol/messages/elect-leaders.ts'
 
 const ORDERS = 'POST /events/v1/topics/orders'
 const BATCH = { 'content-type': 'application/cloudevents-batch+json' }

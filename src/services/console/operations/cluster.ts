@@ -4,14 +4,16 @@
  *
  * Invariant: no GET route needs the controller, or waits long for a broker that is silent.
  */
+
 import * as v from 'valibot'
 import { waitAtMost } from '../../../base/clock.ts'
-import { ElectionType, electLeaders } from '../../../client/admin/elections.ts'
+import { electLeaders } from '../../../client/admin/elections.ts'
 import { reassignPartitions } from '../../../client/admin/reassignments.ts'
 import { describeTransaction, listTransactionsOn } from '../../../client/admin/transactions.ts'
 import { ConnectionError } from '../../../client/connection-error.ts'
 import { topicErrorOf } from '../../../client/error-response.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
+import { ElectionType } from '../../../protocol/messages/elect-leaders.ts'
 import { natural } from '../../api/input.ts'
 import { onCluster } from '../../api/rights.ts'
 import { kafkaString, LISTING, pageOf } from '../listing.ts'
