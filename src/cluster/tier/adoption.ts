@@ -20,7 +20,6 @@ import { CorruptionError } from '../../base/disk.ts'
 import { isMissing } from '../../base/objects/object-store.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import * as batch from '../../protocol/record-batch.ts'
-import { buildEndTransactionMarker } from '../../protocol/record-control.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import type { Archive } from '../../storage/remote/archive.ts'
 import { newestManifest } from '../../storage/remote/catalog.ts'
@@ -31,6 +30,7 @@ import { HOLD, newObjectId, noticeName, pieceName, versionOfId } from '../../sto
 import { type Undeleted, undelete } from '../../storage/remote/undelete.ts'
 import type { TierRecord } from '../metadata/tier-table.ts'
 import type { Partition } from '../partitions/partition.ts'
+import { buildLostMarker } from './lost-marker.ts'
 import { ownHistory } from './own-history.ts'
 import { originOf, recordOf } from './record-of.ts'
 import { intactFrom } from './successor.ts'
@@ -200,9 +200,8 @@ async function jumpPast({ replica, log, tier }: Partition, endOffset: number): P
 }
 
 /**
- * Appends the markers that the original has not uploaded. Without its abort marker, a consumer would also
- * drop a producer's later transactions. They have the epochs that this cluster knows, so that they fence
- * nobody.
+ * Appends the markers that the original has not uploaded. They have the epochs that this cluster knows, so
+ * that they fence nobody.
  */
 async function endTransactions(
   partition: Partition,
@@ -211,11 +210,9 @@ async function endTransactions(
 ): Promise<void> {
   const { replica, log } = partition
   const known = new Map(log.producers.entriesAt(log.endOffset).map(one => [one.producerId, one]))
-  for (const { producerId, isAborted } of transactions) {
-    if (log.producers.findInTransaction(producerId)) continue // its coordinator sends a marker
-    const { producerEpoch = 0, coordinatorEpoch = 0 } = known.get(producerId) ?? {}
-    const end = { producerId, producerEpoch, coordinatorEpoch, isCommit: !isAborted, hasNewEpoch: false }
-    replica.append(buildEndTransactionMarker(end, clock.wall()))
+  for (const one of transactions) {
+    if (log.producers.findInTransaction(one.producerId)) continue // its coordinator sends a marker
+    replica.append(buildLostMarker(one, known.get(one.producerId) ?? {}, clock.wall()))
   }
   await log.whenCommitted(log.endOffset)
 }

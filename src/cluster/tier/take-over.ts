@@ -12,12 +12,12 @@
  * - Nothing else appends to the partition meanwhile; see `PartitionTier.requireWritable`.
  */
 import type { Clock } from '../../base/clock.ts'
-import { buildEndTransactionMarker } from '../../protocol/record-control.ts'
 import type { Archive } from '../../storage/remote/archive.ts'
 import type { Manifest } from '../../storage/remote/manifest.ts'
 import { versionOfId } from '../../storage/remote/names.ts'
 import type { Partition } from '../partitions/partition.ts'
 import { producerIdAfterLoss } from '../partitions/producer-ids.ts'
+import { buildLostMarker } from './lost-marker.ts'
 import { recordOf } from './record-of.ts'
 
 /** Leaves room for elections. A term is an int32. */
@@ -61,8 +61,6 @@ export async function takeOver(partition: Partition, archive: Archive, clock: Cl
 /** Ends the transactions whose markers were lost. The end of the log tells how many it has already. */
 function appendMarkers({ replica, log, tier }: Partition, { transactions }: Manifest, clock: Clock): void {
   const appended = log.endOffset - tier!.uploadStart
-  for (const { producerId, producerEpoch, isAborted } of appended < 0 ? [] : transactions.slice(appended)) {
-    const end = { producerId, producerEpoch, isCommit: !isAborted, coordinatorEpoch: 0, hasNewEpoch: false }
-    replica.append(buildEndTransactionMarker(end, clock.wall()))
-  }
+  for (const one of appended < 0 ? [] : transactions.slice(appended))
+    replica.append(buildLostMarker(one, { producerEpoch: one.producerEpoch }, clock.wall()))
 }
