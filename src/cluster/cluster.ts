@@ -122,7 +122,7 @@ export class Cluster {
     this.partitions = partitions
     this.tierRecords = new TierRecords({ metadata, peers: this.peers, clock, log: () => this.#log })
     partitions.tierRecords = this.tierRecords
-    this.gapRecorder = new GapRecorder(metadata, this.tierRecords, clock)
+    this.gapRecorder = new GapRecorder(metadata, this.tierRecords, clock, logger)
     partitions.gapRecorder = this.gapRecorder
     this.peers.handle(PeerMethod.DESCRIBE_COPY, ({ body }) => describeOwnCopy(partitions, directories, body))
     this.lostReplicas =

@@ -8,7 +8,9 @@
  * - Only an adoption can fill a gap. A jump at which consumers wait for one (`PartitionTier.heldAt`) is not
  *   recorded here, and the controller refuses a gap that was measured before one.
  */
+
 import type { Clock, Timer } from '../../base/clock.ts'
+import type { Logger } from '../../base/logger.ts'
 import { forEachConcurrently } from '../../base/semaphore.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { type Gap, pastGap } from '../../protocol/offset-gaps.ts'
@@ -30,15 +32,17 @@ export class GapRecorder {
   readonly #metadata: Metadata
   readonly #records: TierRecords
   readonly #clock: Clock
+  readonly #logger: Logger
   readonly #due = new Set<Partition>()
   /** Set from the planning of a pass to its end. */
   #timer: Timer | undefined
   #isOpen = false
 
-  constructor(metadata: Metadata, records: TierRecords, clock: Clock) {
+  constructor(metadata: Metadata, records: TierRecords, clock: Clock, logger: Logger) {
     this.#metadata = metadata
     this.#records = records
     this.#clock = clock
+    this.#logger = logger
   }
 
   /** Called when the broker has joined. Before that, it may not know that its cluster is a copy. */
@@ -91,8 +95,13 @@ export class GapRecorder {
       const due = [...this.#due]
       this.#due.clear()
       await forEachConcurrently(PARTITIONS_AT_ONCE, due, async partition => {
-        if (partition.tier?.heldAt === undefined)
-          await this.record(partition).catch(() => again.push(partition))
+        if (partition.tier?.heldAt !== undefined) return
+        await this.record(partition).catch(error => {
+          again.push(partition)
+          const { folder } = partition.log
+          const text = `the jump in the offsets of ${folder} counts as lag until it can be recorded: ${String(error)}`
+          this.#logger.limited('record gaps', { event: 'jump-unrecorded', partition: folder }, text)
+        })
       })
     }
     for (const partition of again) this.#due.add(partition)
