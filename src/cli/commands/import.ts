@@ -116,6 +116,10 @@ function* importedLines(imported: Imported, authorizer: string): Iterable<string
       imported.untiered,
       "tiered in Kafka; the records that are only in Kafka's remote storage cannot be read, and tiering is off until you set remote.storage.enable",
     ],
+    [
+      imported.replicated,
+      'also on other brokers; records are missing if this one was not in sync, or stopped before the producers',
+    ],
     [imported.missing, 'partitions offline because they are in none of the folders'],
     [
       imported.emptied,

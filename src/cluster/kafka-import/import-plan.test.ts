@@ -145,3 +145,10 @@ test('passwords, access rules, delegation tokens and the newest feature level ar
   expect(metadata.tokens.find('one')).toEqual(token)
   expect(metadata.featureLevel).toBe(NEWEST_LEVEL)
 })
+
+test('a topic is reported if another broker may have newer records of an imported partition', () => {
+  const metadata = metadataOf({ shared: 1, split: 2 })
+  metadata.topics.get('id-shared')!.partitions.set(0, [2, 1])
+  metadata.topics.get('id-split')!.partitions.set(1, [2])
+  expect(plan({ metadata, found: [found('shared', 0), found('split', 0)] }).replicated).toEqual(['shared'])
+})

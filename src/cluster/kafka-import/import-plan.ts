@@ -54,6 +54,8 @@ export interface ImportPlan {
   keeping: string[]
   /** Topics that were tiered in Kafka. They have only the records that are in the folders. */
   untiered: string[]
+  /** Topics that also had replicas on other brokers, which may have newer records. */
+  replicated: string[]
   /** Partitions that are in none of the folders, such as `greetings-1`. */
   missing: string[]
   /** Missing partitions of internal topics. They are created empty. */
@@ -85,6 +87,7 @@ export function planImport(input: PlanInput): ImportPlan {
     unlisted: [],
     keeping: [],
     untiered: [],
+    replicated: [],
     missing: [],
     emptied: [],
     elsewhere: [],
@@ -96,6 +99,8 @@ export function planImport(input: PlanInput): ImportPlan {
     if (partitions.size === 0) continue
     const found = byTopic.get(name) ?? []
     byTopic.delete(name)
+    if (found.some(({ index }) => partitions.get(index)?.some(id => id !== input.nodeId)))
+      plan.replicated.push(name)
     const configs = withoutTiering(keepRecords(input, name, plan), name, plan)
     addTopic(plan, input, { name, topicId, count: Math.max(...partitions.keys()) + 1, configs }, found)
   }
