@@ -8,7 +8,7 @@ import { OffsetFetch } from '../protocol/messages/offset-fetch.ts'
 import type { DecodedResponseOf } from '../protocol/schema.ts'
 import { errorOf } from './error-response.ts'
 import type { KafkaClient } from './kafka-client.ts'
-import { byTopic, type PartitionOutcome, type TopicPartition } from './topic-partition.ts'
+import { byTopic, numbersByTopic, type PartitionOutcome, type TopicPartition } from './topic-partition.ts'
 
 export interface PartitionOffset extends TopicPartition {
   readonly offset: number
@@ -28,14 +28,30 @@ export interface Committer {
  */
 const NO_MEMBER: Committer = { memberId: '', generationId: -1 }
 
-/** Returns all committed offsets of a group. */
-export async function fetchCommitted(client: KafkaClient, group: string): Promise<PartitionOffset[]> {
+/**
+ * Returns the committed offsets of a group, at least those in `wanted`. A consumer names its partitions, so
+ * that the coordinator can warn if a restore has lost their offsets.
+ */
+export async function fetchCommitted(
+  client: KafkaClient,
+  group: string,
+  wanted?: readonly TopicPartition[],
+): Promise<PartitionOffset[]> {
+  const named = wanted
+    ? numbersByTopic(wanted).map(([name, partitionIndexes]) => ({
+        name,
+        topicId: client.view.topicIdOf(name),
+        partitionIndexes,
+      }))
+    : null
   const answer = await client.askCoordinator(
     group,
     OffsetFetch,
-    { groupId: group, topics: null, groups: [{ groupId: group, topics: null }] },
-    committedError,
+    { groupId: group, topics: named, groups: [{ groupId: group, topics: named }] },
+    answer => (named ? errorOf(answer.groups[0]?.errorCode ?? answer.errorCode) : committedError(answer)),
   )
+  // A topic that was deleted meanwhile must not fail the others.
+  if (committedError(answer)) return fetchCommitted(client, group)
   const topics = topicsOf(answer)
   if (topics.some(({ name }) => !name)) await client.refresh(null)
   return topics.flatMap(({ name, topicId, partitions }) =>

@@ -519,11 +519,21 @@ export class GroupCoordinator {
       const found = partition.find(group.groupId)?.group
       if (found instanceof HeartbeatGroup) found.requireFetcher(group.memberId, group.memberEpoch)
       if (requireStable) await partition.settled()
-      const options = { byId: version >= 10, needsStable: requireStable, budget }
+      const onMissing = (topic: string, index: number) => {
+        // Monitoring tools ask every known group about every topic.
+        if (!found || found.isSubscribedTo(topic)) this.#warnIfRestored(group.groupId, topic, index)
+      }
+      const options = { byId: version >= 10, needsStable: requireStable, budget, onMissing }
       return await fetchOffsets(group, options, partition.store, this.#topics, visible?.topic)
     } catch (error) {
       return { groupId: group.groupId, topics: [], errorCode: appendErrorCode(error) }
     }
+  }
+
+  #warnIfRestored(group: string, topic: string, partition: number): void {
+    if (!this.#topics.isRecentlyRestored(topic, partition, this.#clock.wall())) return
+    const text = `the group ${JSON.stringify(group)} has no offset in ${topic}-${partition} after a restore, so auto.offset.reset=latest skips the records there. Unless the group is new, place it with loggerhead group seek`
+    this.#logger.limited('unplaced group', { event: 'group-unplaced', group, topic, partition }, text)
   }
 
   /**

@@ -35,6 +35,10 @@ export class TestTopics implements TopicDirectory {
     return []
   }
 
+  isRecentlyRestored() {
+    return false
+  }
+
   findLayout(name: string): TopicLayout | undefined {
     const topic = this.findTopic(name)
     if (!topic) return undefined

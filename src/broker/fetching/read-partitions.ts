@@ -297,8 +297,24 @@ function resultOfError(
   // again at the first or the last record.
   const isUnknown = isFollower && found === ErrorCode.OFFSET_OUT_OF_RANGE
   const errorCode = isUnknown ? ErrorCode.OFFSET_NOT_AVAILABLE : found
+  if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) warnIfAhead(wanted, context.broker)
   const currentLeader = currentLeaderOf(errorCode, wanted, context)
   return { ...errorResult(wanted.index, errorCode), ...(currentLeader && { currentLeader }) }
+}
+
+/**
+ * A consumer beyond the end is the only sign that offsets are in use for a second time. Most clients handle
+ * the error by themselves, and go on at the end.
+ */
+function warnIfAhead(
+  { topic, topicId, index, request }: SessionPartition,
+  { cluster, logger }: BrokerContext,
+): void {
+  const log = (cluster.partitions.findById(topicId, index) ?? cluster.partitions.find(topic, index))?.log
+  const { fetchOffset: offset } = request
+  if (!log || offset <= log.endOffset) return
+  const text = `a consumer is at offset ${offset} of ${log.folder}, which ends at ${log.endOffset}. If the topic was restored or created again, its consumers may skip new records: move them back with loggerhead group seek`
+  logger.limited('consumer ahead', { event: 'fetch-beyond-end', partition: log.folder, offset }, text)
 }
 
 /**

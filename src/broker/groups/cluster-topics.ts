@@ -2,8 +2,10 @@
  * Shows the cluster's topics to the group coordinator, and remembers which of them have changed lately. So a
  * group looks at the changes, and not at all topics, when one topic is created.
  */
+
 import { crc32c } from '../../base/crc32c.ts'
 import { type Metadata, nodesOf, type TopicImage } from '../../cluster/metadata/metadata.ts'
+import { isRecentlyRestored } from '../../cluster/metadata/recent-restore.ts'
 import type { TopicDirectory, TopicLayout } from '../../coordinator/groups/topic-directory.ts'
 
 /** A group that has missed more changes than this looks at all its topics again. */
@@ -38,6 +40,10 @@ export class ClusterTopics implements TopicDirectory {
 
   gapsOf(name: string, partition: number) {
     return this.#metadata.gaps.of(this.#metadata.findTopic(name)?.topicId ?? '', partition)
+  }
+
+  isRecentlyRestored(name: string, partition: number, wallMs: number): boolean {
+    return isRecentlyRestored(this.#metadata, name, partition, wallMs)
   }
 
   findLayout(name: string): TopicLayout | undefined {

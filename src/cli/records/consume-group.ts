@@ -167,7 +167,7 @@ class GroupSession {
   async #positionsOf(assigned: readonly TopicPartition[]): Promise<ReadPosition[]> {
     if (assigned.length === 0) return []
     const { group, range, follow, reading } = this.#consumption
-    const committed = await fetchCommitted(this.#client, group)
+    const committed = await fetchCommitted(this.#client, group, assigned)
     const offsets = new Map(committed.map(one => [keyOf(one), one.offset]))
     const positions = await readPositions(this.#client, assigned, range, { follow, reading })
     return positions.map(position => ({

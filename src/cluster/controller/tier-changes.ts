@@ -71,19 +71,23 @@ export function acceptProposals(metadata: Metadata, proposals: readonly TierProp
 }
 
 /** Returns the changes of gaps. Adoptions come last, so that no gap of the same call covers their records. */
-export function acceptGaps(metadata: Metadata, proposals: readonly TierProposal[]): GapsChange[] {
+export function acceptGaps(
+  metadata: Metadata,
+  proposals: readonly TierProposal[],
+  wallMs: number,
+): GapsChange[] {
   const changes = new Map<string, GapsChange>()
   const ordered = [...proposals.filter(one => one.gaps?.length), ...proposals.filter(one => one.isAdoption)]
   for (const { topicId, index, baseVersion, record, isAdoption, gaps = [] } of ordered) {
     const { version, endOffset } = metadata.tiers.find(topicId, index)
     if (!metadata.findTopicById(topicId)?.partitions[index] || baseVersion !== version) continue
     const key = `${topicId} ${index}`
-    const present = changes.get(key)?.value ?? metadata.gaps.of(topicId, index)
+    const present = changes.get(key)?.value?.gaps ?? metadata.gaps.of(topicId, index)
     if (isAdoption && present.length === 0) continue
-    const value = isAdoption
+    const next = isAdoption
       ? withoutOffsets(present, endOffset, record.endOffset)
       : gaps.reduce(withGap, present)
-    changes.set(key, { type: 'gaps', topicId, index, value })
+    changes.set(key, { type: 'gaps', topicId, index, value: { gaps: next, changedAtMs: wallMs } })
   }
   return [...changes.values()]
 }

@@ -11,13 +11,23 @@ import {
 import { type Gap, NO_GAPS } from '../../protocol/offset-gaps.ts'
 import { type KeyedBytes, tagged } from './record-bytes.ts'
 
-export type GapsChange = { type: 'gaps'; topicId: string; index: number; value: readonly Gap[] | null }
+interface RecordedGaps {
+  readonly gaps: readonly Gap[]
+  /** The controller's wall clock at their last change. */
+  readonly changedAtMs: number
+}
+
+export type GapsChange = { type: 'gaps'; topicId: string; index: number; value: RecordedGaps | null }
 
 export class GapTable {
-  readonly #byTopic = new Map<string, Map<number, readonly Gap[]>>()
+  readonly #byTopic = new Map<string, Map<number, RecordedGaps>>()
 
   of(topicId: string, index: number): readonly Gap[] {
-    return this.#byTopic.get(topicId)?.get(index) ?? NO_GAPS
+    return this.#byTopic.get(topicId)?.get(index)?.gaps ?? NO_GAPS
+  }
+
+  changedAtMsOf(topicId: string, index: number): number | undefined {
+    return this.#byTopic.get(topicId)?.get(index)?.changedAtMs
   }
 
   /** Returns the end of a partition's last gap, or 0. */
@@ -32,7 +42,7 @@ export class GapTable {
   }
 
   replay({ topicId, index, value }: GapsChange): void {
-    const partitions = this.#byTopic.get(topicId) ?? new Map<number, readonly Gap[]>()
+    const partitions = this.#byTopic.get(topicId) ?? new Map<number, RecordedGaps>()
     if (value) partitions.set(index, value)
     else partitions.delete(index)
     if (partitions.size > 0) this.#byTopic.set(topicId, partitions)
@@ -40,12 +50,12 @@ export class GapTable {
   }
 }
 
-export function encodeGaps({ topicId, index: partitionIndex, value: gaps }: GapsChange): KeyedBytes {
+export function encodeGaps({ topicId, index: partitionIndex, value }: GapsChange): KeyedBytes {
   const key = tagged(MetadataRecordType.GAPS, encode(PartitionMetadataKey, 0, { topicId, partitionIndex }))
-  return { key, value: gaps && tagged(0, encode(GapsMetadataValue, 0, { gaps })) }
+  return { key, value: value && tagged(0, encode(GapsMetadataValue, 0, value)) }
 }
 
 export function decodeGaps(key: Buffer, value: Buffer | undefined): GapsChange {
   const { topicId, partitionIndex: index } = decode(PartitionMetadataKey, 0, key)
-  return { type: 'gaps', topicId, index, value: value ? decode(GapsMetadataValue, 0, value).gaps : null }
+  return { type: 'gaps', topicId, index, value: value ? decode(GapsMetadataValue, 0, value) : null }
 }

@@ -92,7 +92,8 @@ test('a log that has gone back before a recorded gap gets no record inside it', 
   play(1, async cluster => {
     const { metadataLog } = cluster.brokers.get(1)!.context.cluster
     const { topicId } = await cluster.client.requireTopic('orders')
-    const recorded = { type: 'gaps', topicId, index: 0, value: [{ start: 2, end: 5e9 }] } as const
+    const value = { gaps: [{ start: 2, end: 5e9 }], changedAtMs: 0 }
+    const recorded = { type: 'gaps', topicId, index: 0, value } as const
     await metadataLog.change(() => ({ changes: [recorded], result: undefined }))
     await backUpAndRestore(cluster)
     await cluster.produce('orders', ['c'])

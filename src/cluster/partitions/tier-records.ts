@@ -42,7 +42,7 @@ export class TierRecords {
   #next: { proposals: TierProposal[]; done: Promise<void> } | undefined
 
   constructor(options: TierRecordsOptions) {
-    const { metadata, peers } = options
+    const { metadata, peers, clock } = options
     this.#options = options
     peers.handle(PeerMethod.DESCRIBE_REPLAY, async () => Buffer.alloc(0))
     peers.handle(PeerMethod.PROPOSE_TIERS, async ({ body }) => {
@@ -51,7 +51,7 @@ export class TierRecords {
       log.requireController()
       await log.replica.confirm() // a call without changes must not get the old state of a deposed controller
       await log.change(() => ({
-        changes: [...acceptGaps(metadata, proposals), ...acceptProposals(metadata, proposals)],
+        changes: [...acceptGaps(metadata, proposals, clock.wall()), ...acceptProposals(metadata, proposals)],
         result: undefined,
       }))
       return Buffer.alloc(0)

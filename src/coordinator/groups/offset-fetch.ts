@@ -14,6 +14,14 @@ import { isOfTopic } from './offset-commit.ts'
 import type { CommittedOffset } from './record-codec.ts'
 import type { TopicDirectory } from './topic-directory.ts'
 
+interface FetchOptions {
+  readonly byId: boolean
+  readonly needsStable: boolean
+  readonly budget?: RequestBudget
+  /** Called for each named partition that has no offset. */
+  readonly onMissing?: (topic: string, partitionIndex: number) => void
+}
+
 /**
  * Returns the offsets of the requested topics, or of all topics if `topics` is null. A partition without a
  * committed offset gets −1. Offsets of a deleted topic with the same name are ignored, even if they are not
@@ -24,11 +32,7 @@ import type { TopicDirectory } from './topic-directory.ts'
  */
 export async function fetchOffsets(
   request: OffsetFetchGroup,
-  {
-    byId,
-    needsStable,
-    budget = new RequestBudget(),
-  }: { byId: boolean; needsStable: boolean; budget?: RequestBudget },
+  { byId, needsStable, budget = new RequestBudget(), onMissing }: FetchOptions,
   store: GroupStore,
   topics: TopicDirectory,
   maySee: (topic: string, isNamed: boolean) => boolean = () => true,
@@ -56,10 +60,10 @@ export async function fetchOffsets(
       if (isUnstable(wanted, partitionIndex)) return unstable(partitionIndex)
       const committed = await store.find(groupId, wanted, partitionIndex)
       const isStale = committed && wantedId !== undefined && !isOfTopic(committed, wantedId)
-      return answer(
-        partitionIndex,
-        isStale || !committed ? undefined : beyondGap(committed, topics.gapsOf(wanted, partitionIndex)),
-      )
+      if (committed && !isStale)
+        return answer(partitionIndex, beyondGap(committed, topics.gapsOf(wanted, partitionIndex)))
+      onMissing?.(wanted, partitionIndex)
+      return answer(partitionIndex, undefined)
     })
     return { name, topicId, partitions: await partitions }
   })

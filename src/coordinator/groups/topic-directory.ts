@@ -11,6 +11,8 @@ export interface TopicDirectory {
   findTopic(name: string): { topicId: string; partitions: number } | undefined
   findTopicName(topicId: string): string | undefined
   gapsOf(name: string, partition: number): readonly Gap[]
+  /** Returns whether a group may have lost its offset in a partition through a restore. */
+  isRecentlyRestored(name: string, partition: number, wallMs: number): boolean
   findLayout(name: string): TopicLayout | undefined
   /** Yields the names of all topics. They may change between two of them. */
   names(): Iterable<string>

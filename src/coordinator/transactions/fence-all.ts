@@ -5,7 +5,9 @@
  * the producer ids are retired instead, and the next client of each transactional id gets a new one. This
  * also keeps a client from committing a transaction whose first records were lost.
  */
+
 import { NO_PRODUCER_ID } from '../../protocol/record-batch.ts'
+import type { CoordinatorLogger } from '../coordinator-logger.ts'
 import type { RecordWriter } from '../record-writer.ts'
 import { isEnding, retire } from './transaction.ts'
 import type { TransactionWorld } from './transaction-partition.ts'
@@ -17,10 +19,16 @@ export async function fenceAll(
   store: TransactionStore,
   writer: RecordWriter,
   world: Pick<TransactionWorld, 'takeProducerId'>,
+  logger: CoordinatorLogger,
 ): Promise<void> {
   for await (const stored of store.all()) {
     const records = []
     for (const { transactionalId, state } of stored) {
+      if (state.status === 'Ongoing')
+        logger.warn(
+          { event: 'transaction-in-doubt', transactionalId },
+          `the open transaction of ${JSON.stringify(transactionalId)} is aborted, because its outcome was lost. If it was committed, only the records that loggerhead remote adopt finds are kept`,
+        )
       const newId = isEnding(state) ? await world.takeProducerId() : NO_PRODUCER_ID
       records.push(transactionRecord(transactionalId, retire(state, newId)))
     }

@@ -29,7 +29,7 @@ export async function openTransactionPartition(
       fail,
     })
     partition = new TransactionPartition({ context, store, writer, world })
-    await log.jumpIfDue?.(() => fenceAll(store, writer, world))
+    await log.jumpIfDue?.(() => fenceAll(store, writer, world, context.logger))
     await partition.load()
     return partition
   } catch (error) {

@@ -426,7 +426,7 @@ export const TierMetadataValue = message('TierMetadataValue', {
 export const GapsMetadataValue = message('GapsMetadataValue', {
   versions: [0, 0],
   flexibleSince: 0,
-  fields: { gaps: arrayOf(gapFields) },
+  fields: { gaps: arrayOf(gapFields), changedAtMs: int64.default(0).tagged(0) },
 })
 
 /** Objects of a topic that must leave the bucket. The key is `TopicMetadataKey`. */

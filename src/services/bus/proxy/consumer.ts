@@ -259,8 +259,9 @@ export class Consumer {
   /** Gives each cursor a position in its log: its own, the committed one, or that of `auto.offset.reset`. */
   async #findPositions(): Promise<void> {
     const cursors = [...this.#cursors.values()]
-    const isNew = cursors.some(({ position }) => position === undefined)
-    const committed = new Map((isNew ? await this.committed() : []).map(one => [keyOf(one), one.offset]))
+    const unplaced = cursors.filter(({ position }) => position === undefined)
+    const offsets = unplaced.length > 0 ? await fetchCommitted(this.#client, this.config.group, unplaced) : []
+    const committed = new Map(offsets.map(one => [keyOf(one), one.offset]))
     const { reset, isolation } = this.config
     const bounds = await readBounds(this.#client, cursors)
     const stable =
