@@ -7,12 +7,15 @@
  * `test/backup-kinds.test.ts` restores every kind of state from a snapshot, so a new kind cannot be
  * forgotten.
  */
+
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { ConfigResource, goalOf } from '../../cluster/metadata/metadata.ts'
+import { LATEST } from '../../cluster/partitions/offset-lookup.ts'
 import { NO_START } from '../../coordinator/delivery/state-batches.ts'
 import { GROUP_TOPIC, SCHEMAS_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { DescribeShareGroupOffsets } from '../../protocol/messages/describe-share-group-offsets.ts'
 import { ListGroups } from '../../protocol/messages/list-groups.ts'
+import { ListOffsets } from '../../protocol/messages/list-offsets.ts'
 import { OffsetFetch } from '../../protocol/messages/offset-fetch.ts'
 import type { DecodedResponseOf } from '../../protocol/schema.ts'
 import { type ClusterSnapshot, emptySnapshot } from '../../storage/remote/cluster-snapshot.ts'
@@ -23,6 +26,7 @@ import { topicSettings } from '../settings/topic-settings.ts'
 import { isRefusal } from '../sharing/state-client.ts'
 
 const GROUPS_AT_ONCE = 20
+const PARTITIONS_AT_ONCE = 500
 /**
  * Characters of all schemas, and number of offsets and ranges of groups, above which a snapshot leaves the
  * rest out.
@@ -46,19 +50,20 @@ export async function takeSnapshot(broker: BrokerContext, leaders: Leaders): Pro
   await addGroups(snapshot, broker, leaders)
   await addSubscriptions(snapshot, broker)
   await addSchemas(snapshot, broker)
-  await addTopics(snapshot, broker)
+  await addTopics(snapshot, broker, leaders)
   await addSettings(snapshot, broker)
   addAccess(snapshot, broker)
   return snapshot
 }
 
-async function addTopics(snapshot: ClusterSnapshot, broker: BrokerContext): Promise<void> {
+async function addTopics(snapshot: ClusterSnapshot, broker: BrokerContext, leaders: Leaders): Promise<void> {
   const { metadata } = broker.cluster
+  const elsewhere = await findEndsElsewhere(broker, leaders)
   for (const name of metadata.topicNamesFrom('')) {
     const { topicId, partitions } = metadata.findTopic(name)!
     const replicationFactor = goalOf(partitions[0]!).length
     const configs = Object.fromEntries(metadata.configsOf(ConfigResource.TOPIC, name))
-    const highestOffset = highestOffsetOf(topicId, partitions.length, broker)
+    const highestOffset = highestOffsetOf(topicId, partitions.length, elsewhere.get(name) ?? 0, broker)
     if (broker.internalTopics.isInternal(name)) snapshot.internalTopics.push({ name, topicId })
     else
       snapshot.topics.push({
@@ -73,11 +78,47 @@ async function addTopics(snapshot: ClusterSnapshot, broker: BrokerContext): Prom
   }
 }
 
+/**
+ * Returns the highest end of each topic among the partitions of which this broker has no replica. It leaves
+ * out those whose leader does not respond: one offline partition must not stop all snapshots.
+ */
+async function findEndsElsewhere({ cluster, internalTopics, turnBudget }: BrokerContext, leaders: Leaders) {
+  const byLeader = new Map<
+    number,
+    { name: string; partitions: { partitionIndex: number; timestamp: number }[] }[]
+  >()
+  for (const topic of [...cluster.metadata.topics]) {
+    const { name, topicId, partitions } = topic
+    for (const partitionIndex of internalTopics.isInternal(name) ? [] : partitions.keys()) {
+      if (cluster.partitions.findById(topicId, partitionIndex)) continue
+      const nodeId = leaders.of(topic, partitionIndex)
+      if (!byLeader.has(nodeId)) byLeader.set(nodeId, [])
+      byLeader.get(nodeId)!.push({ name, partitions: [{ partitionIndex, timestamp: LATEST }] })
+    }
+    await turnBudget.pause()
+  }
+  const ends = new Map<string, number>()
+  for (const [nodeId, all] of byLeader)
+    for (let at = 0; at < all.length; at += PARTITIONS_AT_ONCE) {
+      const request = { replicaId: -1, topics: all.slice(at, at + PARTITIONS_AT_ONCE) }
+      const response = await leaders.ask(nodeId, ListOffsets, request).catch(() => undefined)
+      if (!response) break
+      for (const { name, partitions } of response.topics)
+        ends.set(name, Math.max(ends.get(name) ?? 0, ...partitions.map(({ offset }) => offset)))
+    }
+  return ends
+}
+
 /** It is rounded down, so that new records alone rarely cause a new snapshot. */
-function highestOffsetOf(topicId: string, partitions: number, { cluster }: BrokerContext): number {
+function highestOffsetOf(
+  topicId: string,
+  partitions: number,
+  endElsewhere: number,
+  { cluster }: BrokerContext,
+): number {
   let highest = 0
   for (let index = 0; index < partitions; index++) {
-    const end = cluster.partitions.findById(topicId, index)?.log.endOffset ?? 0
+    const end = cluster.partitions.findById(topicId, index)?.log.endOffset ?? endElsewhere
     highest = Math.max(highest, end - (end % OFFSET_STEP), cluster.metadata.gaps.endOf(topicId, index))
   }
   return highest

@@ -3,6 +3,7 @@
  *
  * @module-tag system
  */
+
 import { expect, test } from 'vitest'
 import { ConsumerMember, QueueMember } from '../../../test/support/heartbeat-member.ts'
 import { PortClient } from '../../../test/support/port-client.ts'
@@ -17,6 +18,7 @@ import { TransactionalProducer } from '../../client/records/transactional-produc
 import { alterShareOffsets, fetchShareOffsets } from '../../client/share/share-offsets.ts'
 import { createTopics, deleteTopics } from '../../client/topics.ts'
 import { ConfigResource } from '../../cluster/metadata/metadata.ts'
+import { skipOffsets } from '../../cluster/partitions/offset-jump.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { isPasswordOf } from '../../security/credentials.ts'
 import { SERVICES } from '../../services/index.ts'
@@ -556,3 +558,14 @@ test('the report has one line for the losses of a topic with many partitions', (
     const { lost } = await restore(scene)
     expect(lost.filter(line => line.includes('wide'))).toEqual([expect.stringContaining('19 have none')])
   }))
+
+test('a long topic without tiering repeats no offset, although the controller had no replica of it', () =>
+  play(async scene => {
+    const { cluster } = scene
+    await cluster.createTopic('plain', [[cluster.nodes.find(id => !scene.nodeOf(id).isController)!]])
+    await scene.produce('plain', ['a'])
+    skipOffsets(scene.leader('plain').replica, 3e9, cluster.client.clock)
+    await loseAllDisks(scene)
+    await restore(scene)
+    expect(scene.leader('plain').highWatermark).toBeGreaterThan(3e9)
+  }, 3))
