@@ -14,6 +14,9 @@ import { namesText } from '../output/table.ts'
 import type { PlannedPartition, PlannedTopic, Snapshot } from './plan.ts'
 
 type Range = Pick<PlannedPartition, 'startOffset' | 'endOffset'>
+type RestoredTopic = Pick<PlannedTopic, 'name' | 'topicId' | 'configs'> & {
+  readonly uploaded: readonly (Range & Pick<PlannedPartition, 'partition'>)[]
+}
 
 const EMPTY: Range = { startOffset: 0, endOffset: 0 }
 const ANY: Range = { startOffset: 0, endOffset: Infinity }
@@ -25,7 +28,7 @@ export class Positions {
   readonly #incomplete = new Set<string>()
 
   /** Positions in other topics than these are left out. */
-  constructor(snapshot: Snapshot, topics: readonly PlannedTopic[]) {
+  constructor(snapshot: Pick<Snapshot, 'topics'>, topics: readonly RestoredTopic[]) {
     const savedIds = new Set(snapshot.topics.map(({ topicId }) => topicId))
     for (const { name, topicId, configs, uploaded } of topics)
       this.#topics.set(name, {

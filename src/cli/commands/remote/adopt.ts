@@ -1,17 +1,22 @@
 /** `loggerhead remote adopt`: lets a restored cluster take over the bucket of its original. */
+
 import type { Command } from 'commander'
 import { adoptBucket } from '../../../client/admin/adoption.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
+import { type ConfigOptions, withSettingsOptions } from '../../config-options.ts'
 import { isConfirmed } from '../../confirm.ts'
 import { type ClusterOptions, withClient, withClusterOptions } from '../../connect/cluster-options.ts'
+import { InputError } from '../../failure.ts'
 import { Progress } from '../../output/progress.ts'
 import { printResult } from '../../output/results.ts'
 import { partitionsText, tableLines } from '../../output/table.ts'
 import { withOwnCommand } from '../../own-command.ts'
+import { findOriginal, placeNewerGroups } from '../../restore/newer-groups.ts'
 import type { Terminal } from '../../terminal.ts'
+import { storeOfCluster, withStore } from './store-options.ts'
 
-interface AdoptOptions extends ClusterOptions {
+interface AdoptOptions extends ClusterOptions, Pick<ConfigOptions, 'config' | 'set'> {
   force?: boolean
   discard?: boolean
   yes?: boolean
@@ -26,7 +31,7 @@ const DISCARD_WARNING = 'With --discard, all records that the other cluster has 
 const DONE = [
   'This cluster writes to its bucket now.',
   'Topics that are newer than the copy are only in the bucket: see loggerhead remote list, and get them with loggerhead remote restore --topic NAME',
-  'A group that is newer than the copy has no offsets, and by default skips all records: place it with loggerhead group seek',
+  'A group that is in neither the copy nor the last snapshot has no offsets, and by default skips all records: place it with loggerhead group seek',
 ]
 const REFUSED = [
   'If an object is missing, check loggerhead.remote.url of the brokers.',
@@ -37,8 +42,7 @@ const REFUSED = [
 
 export function registerAdopt(remote: Command, terminal: Terminal): void {
   withClusterOptions(
-    remote
-      .command('adopt')
+    withSettingsOptions(remote.command('adopt'))
       .description('let a restored or copied cluster write to the bucket of its original, which is gone')
       .option('--discard', "keep only this cluster's records, and give up those that a clone has uploaded")
       .option('--force', 'go on even if records of the brokers or of the bucket are lost')
@@ -52,7 +56,16 @@ async function adopt(client: KafkaClient, terminal: Terminal, options: AdoptOpti
   const warning = [...WARNING]
   if (options.force) warning.push(FORCE_WARNING)
   if (options.discard) warning.push(DISCARD_WARNING)
+  const snapshot = await findSnapshot(client, options).catch(error => {
+    if (!(error instanceof InputError || error instanceof KafkaError)) throw error
+    terminal.note(
+      `warning: groups that are newer than the copy get no offsets, because this command cannot read the store: ${error.message}. It takes the keys from the environment, or from --config FILE`,
+    )
+    return undefined
+  })
   if (!(await isConfirmed(terminal, options, warning, 'Is the original gone?'))) return
+  for (const line of snapshot ? await placeNewerGroups(client, snapshot) : [])
+    terminal.note(withOwnCommand(line, terminal.command))
   const progress = new Progress(terminal, client.clock)
   const onProgress = (done: number, total: number) =>
     progress.show(() => ({ name: 'adopting', done, total, amountText: partitionsText }))
@@ -84,4 +97,10 @@ async function adopt(client: KafkaClient, terminal: Terminal, options: AdoptOpti
     failed.length === 0 ? DONE : [`${partitionsText(failed.length)} could not be adopted.`, ...remedy]
   for (const line of notes) terminal.note(withOwnCommand(line, terminal.command))
   if (failed.length > 0) terminal.exit(1)
+}
+
+async function findSnapshot(client: KafkaClient, options: AdoptOptions) {
+  if (options.discard) return undefined
+  const { url, endpoint } = await storeOfCluster(client)
+  return url ? withStore(url, { ...options, endpoint }, store => findOriginal(client, store)) : undefined
 }

@@ -2,7 +2,6 @@
 import type { Command } from 'commander'
 import { writePrivateFile } from '../../../base/node/private-file.ts'
 import type { ObjectStore } from '../../../base/objects/object-store.ts'
-import { describeConfigs } from '../../../client/admin/configs.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { KV_TOPIC } from '../../../kv/region/region-log.ts'
 import { findKvParts } from '../../../storage/remote/cluster-snapshot.ts'
@@ -17,7 +16,7 @@ import { collect, parsePair } from '../../repeated.ts'
 import type { Report, Snapshot } from '../../restore/plan.ts'
 import { restoreCluster } from '../../restore/restore.ts'
 import type { Terminal } from '../../terminal.ts'
-import { type StoreOptions, withStore, withStoreOptions } from './store-options.ts'
+import { type StoreOptions, storeOfCluster, withStore, withStoreOptions } from './store-options.ts'
 
 interface RestoreOptions extends StoreOptions, ClusterOptions {
   snapshot?: string
@@ -65,11 +64,8 @@ export function registerRestore(remote: Command, terminal: Terminal): void {
 }
 
 async function storeUrlOf(client: KafkaClient): Promise<string> {
-  await client.refresh([])
-  const [nodeId] = client.view.brokers.keys()
-  const names = ['loggerhead.remote.url']
-  const [setting] = await describeConfigs(client, { type: 'broker', name: String(nodeId) }, names)
-  if (setting?.value) return setting.value
+  const { url } = await storeOfCluster(client)
+  if (url) return url
   throw new InputError(
     'the cluster has no store: start it with remote.log.storage.system.enable=true and loggerhead.remote.url',
   )

@@ -2,6 +2,7 @@
  * The options with which the verbs of `loggerhead remote` name an object store and its topics. They become
  * the settings of a broker, so a command reaches the store exactly as a broker with these settings would.
  */
+
 import type { Command } from 'commander'
 import { suggestion } from '../../../base/did-you-mean.ts'
 import { NodeClock } from '../../../base/node/node-clock.ts'
@@ -9,6 +10,8 @@ import { nodeWorld } from '../../../base/node/node-world.ts'
 import { parseStoreUrl, STORE_URL_FORMS } from '../../../base/objects/bucket.ts'
 import { type ObjectStore, ObjectStoreError } from '../../../base/objects/object-store.ts'
 import { openStore } from '../../../broker/tiering/open-store.ts'
+import { describeConfigs } from '../../../client/admin/configs.ts'
+import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { ArchiveCache } from '../../../storage/remote/archive.ts'
 import {
   isUnreadable,
@@ -35,10 +38,20 @@ export function withStoreOptions(command: Command): Command {
     .option('-t, --topic <name-or-id>', 'only this topic; may be repeated', collect, [])
 }
 
+/** Asks a broker for the address of its store. A part that is not set is empty. */
+export async function storeOfCluster(client: KafkaClient): Promise<{ url: string; endpoint: string }> {
+  await client.refresh([])
+  const [nodeId] = client.view.brokers.keys()
+  const names = ['loggerhead.remote.url', 'loggerhead.remote.endpoint']
+  const found = await describeConfigs(client, { type: 'broker', name: String(nodeId) }, names)
+  const [url, endpoint] = names.map(name => found.find(one => one.name === name)?.value)
+  return { url: url ?? '', endpoint: endpoint ?? '' }
+}
+
 /** Opens the store that a command line names, and closes it after `use` has finished or failed. */
 export async function withStore<T>(
   url: string | undefined,
-  options: StoreOptions,
+  options: Omit<StoreOptions, 'topic'>,
   use: (store: ObjectStore) => Promise<T>,
 ): Promise<T> {
   if (url !== undefined && !parseStoreUrl(url)) throw new UsageError(`the URL must be ${STORE_URL_FORMS}`)

@@ -1,0 +1,54 @@
+/** @module-tag system */
+import { expect, test } from 'vitest'
+import { ConsumerMember, QueueMember } from '../../../test/support/heartbeat-member.ts'
+import { backUpHost, restoreHost } from '../../../test/support/simulated-restore.ts'
+import { TierScene } from '../../../test/support/tier-scene.ts'
+import { commitOffsets, fetchCommitted } from '../../client/group-offsets.ts'
+import { alterShareOffsets } from '../../client/share/share-offsets.ts'
+import { findOriginal, placeNewerGroups } from './newer-groups.ts'
+
+const settings = {
+  'loggerhead.remote.snapshot.interval.ms': 2_000,
+  'offsets.topic.num.partitions': 1,
+  'share.coordinator.state.topic.num.partitions': 1,
+}
+const at = (topic: string, offset: number) => [{ topic, partition: 0, offset }]
+
+test('groups that are newer than a backup go on at the snapshot, and the others at the backup', () =>
+  TierScene.play(
+    async scene => {
+      const { cluster } = scene
+      const { client } = cluster
+      await scene.createTopic('orders')
+      await cluster.createTopic('plain', [[1]])
+      await scene.upload('orders', 'a')
+      await commitOffsets(client, 'old', at('orders', 1))
+      const backup = await backUpHost(cluster.hosts.get(1)!, ['/data'])
+      await scene.upload('orders', 'b', 'c')
+      for (const group of ['old', 'new', 'early']) await commitOffsets(client, group, at('orders', 2))
+      await commitOffsets(client, 'ahead', at('plain', 5e9))
+      await alterShareOffsets(client, 'workers', at('orders', 2))
+      await cluster.pause(2_500)
+      await restoreHost(cluster.hosts.get(1)!, backup)
+      await cluster.start(1)
+      await scene.produce('plain', ['since'])
+      await new ConsumerMember(client, 'early', 'ann', ['orders']).settle(1)
+
+      const snapshot = await findOriginal(client, scene.bucket.open({ prefix: 'history' }))
+      expect(await placeNewerGroups(client, snapshot!)).toEqual([
+        expect.stringMatching(/group early .*has members/),
+        expect.stringMatching(/: ahead, new, workers$/),
+      ])
+      const worker = await new QueueMember(client, 'workers', 'bob', 'orders').settle(1)
+      const deliveries = await worker.fetch(9, 500)
+      await scene.adopt()
+      const unread = async (group: string) => {
+        const { topic, offset } = (await fetchCommitted(client, group))[0]!
+        return (await scene.consume(topic, offset)).join()
+      }
+      expect(await Promise.all(['old', 'new', 'ahead'].map(unread))).toEqual(['b,c', 'c', 'since'])
+      for (let round = 0; round < 3; round++) Object.assign(deliveries, await worker.fetch(9, 500))
+      expect(deliveries).toEqual({ 2: 1 })
+    },
+    { settings },
+  ))
