@@ -11,7 +11,7 @@ import { isRecentlyRestored } from '../src/cluster/metadata/recent-restore.ts'
 import { ErrorCode } from '../src/protocol/errors.ts'
 import { Fetch } from '../src/protocol/messages/fetch.ts'
 import { ConsumerMember, QueueMember } from './support/heartbeat-member.ts'
-import { backUpHost, type KeptBackup, restoreHost } from './support/simulated-restore.ts'
+import { backUpHost, type KeptBackup, restoreHost, snapshotOf } from './support/simulated-restore.ts'
 import { TierScene } from './support/tier-scene.ts'
 
 const ORDERS = { topic: 'orders', partition: 0 }
@@ -109,4 +109,12 @@ test('health names a partition whose consumer has passed a jump that the backup 
       ErrorCode.OFFSET_OUT_OF_RANGE,
       expect.stringContaining('orders-0'),
     ])
+  }))
+
+test('health warns about the copy of a running broker, but not about a backup', () =>
+  play(async scene => {
+    await restore(scene, await backUp(scene))
+    expect(reasonOf(scene, 'live copy')).toBeUndefined()
+    await restore(scene, await snapshotOf(scene.cluster.hosts.get(1)!.disk, ['/data']))
+    expect(reasonOf(scene, 'live copy')).toContain('may lack keys')
   }))

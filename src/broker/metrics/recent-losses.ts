@@ -14,6 +14,7 @@ const CHECKS = new Map([
   ['metadata-outdated', 'lost metadata'],
   ['replica-unknown', 'unknown replicas'],
   ['unclean-shutdown', 'crash'],
+  ['copy-found', 'live copy'],
   ['gap-unproven', 'unproven gaps'],
   ['offsets-expired', 'expired offsets'],
   ['fetch-below-start', 'consumers'],

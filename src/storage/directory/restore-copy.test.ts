@@ -97,7 +97,7 @@ test('a copy serves its whole part, reports missing records, and reuses no offse
     'missing: offsets 3 to 5',
   ])
   expect(await restore(one, copy)).toEqual([
-    `copy-found: ${ROOT} was copied while its broker ran: all of it is read`,
+    `copy-found: ${ROOT} was copied while its broker ran: all of it is read. Its files are from different moments, so transactions may be incomplete, and compacted topics may lack keys`,
     'copy-incomplete: events-0 lacks offsets 3 to 5',
     `copy-remains: records that follow missing ones are kept in ${ROOT}/copy-remains, but not served`,
   ])

@@ -60,7 +60,7 @@ const OFFSET_DELTA_MAX = 0x7fff_ffff
 export async function restoreIfCopied(offline: OfflineDirectory, logger: Logger): Promise<void> {
   const { disk, root, identity } = offline
   if (!(await isLiveCopy(disk, root, identity))) return
-  const found = `${root} was copied while its broker ran: all of it is read`
+  const found = `${root} was copied while its broker ran: all of it is read. Its files are from different moments, so transactions may be incomplete, and compacted topics may lack keys`
   logger.warn({ event: 'copy-found', directory: root }, found)
   for (const { name, missing } of await restoreCopy(offline)) {
     if (missing.length === 0) continue
