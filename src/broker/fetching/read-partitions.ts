@@ -12,6 +12,7 @@
 
 import type { BufferRef } from '../../base/buffer-pool.ts'
 import { isPromise } from '../../base/built-ins.ts'
+import type { LogFields } from '../../base/logger.ts'
 import { IsolationLevel, type Partition } from '../../cluster/partitions/partition.ts'
 import type { PartitionSlice, Pending } from '../../cluster/partitions/remote-reader.ts'
 import type { TopicTraffic } from '../../cluster/partitions/topic-traffic.ts'
@@ -201,7 +202,6 @@ function readOne(
     if (obstacle && 'retry' in obstacle) return withPending(wanted, result, obstacle, traffic)
     if (obstacle) return withoutRecords(wanted, { ...result, ...obstacle }, traffic)
     const offset = broker.gaps?.skip(source, fetchOffset) ?? fetchOffset
-    if (offset < source.logStartOffset && offset >= 0) warnOfDeleted(source, offset, context)
     const reading = readIsolated(source, offset, bytesMax, isolationLevel, needsOne)
     if (!isPromise(reading)) return withRecords(wanted, source, result, consumableSlice(reading, offset))
     // Compaction may have left nothing in the bucket. The client then gets the first records of the log.
@@ -216,16 +216,6 @@ function readOne(
   } catch (error) {
     return withoutRecords(wanted, resultOfError(error, wanted, isFollower, context), traffic)
   }
-}
-
-/** After OFFSET_OUT_OF_RANGE, most consumers go on elsewhere without telling their application. */
-function warnOfDeleted(source: Partition, offset: number, { broker, session }: RequestContext): void {
-  const { topic, topicId, index: partition, logStartOffset } = source
-  const count = offsetsBetween(offset, logStartOffset, broker.cluster.metadata.gaps.of(topicId, partition))
-  if (count === 0) return
-  const fields = { event: 'fetch-below-start', topic, partition, offset, client: session.clientHost }
-  const text = `${count} offsets of ${topic}-${partition} were deleted before a consumer at ${session.clientHost} had read them. Raise retention.ms if it needs them`
-  broker.logger.limited(fields.event, fields, text)
 }
 
 function withRecords(
@@ -297,24 +287,36 @@ function resultOfError(
   // again at the first or the last record.
   const isUnknown = isFollower && found === ErrorCode.OFFSET_OUT_OF_RANGE
   const errorCode = isUnknown ? ErrorCode.OFFSET_NOT_AVAILABLE : found
-  if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) warnIfAhead(wanted, context.broker)
+  if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) warnOutOfRange(wanted, context)
   const currentLeader = currentLeaderOf(errorCode, wanted, context)
   return { ...errorResult(wanted.index, errorCode), ...(currentLeader && { currentLeader }) }
 }
 
 /**
- * A consumer beyond the end is the only sign that offsets are in use for a second time. Most clients handle
- * the error by themselves, and go on at the end.
+ * After OFFSET_OUT_OF_RANGE, most consumers go on elsewhere without telling their application. One that is
+ * beyond the end is also the only sign that offsets are in use for a second time.
  */
-function warnIfAhead(
-  { topic, topicId, index, request }: SessionPartition,
-  { cluster, logger }: BrokerContext,
-): void {
-  const log = (cluster.partitions.findById(topicId, index) ?? cluster.partitions.find(topic, index))?.log
-  const { fetchOffset: offset } = request
-  if (!log || offset <= log.endOffset) return
-  const text = `a consumer is at offset ${offset} of ${log.folder}, which ends at ${log.endOffset}. If the topic was restored or created again, its consumers may skip new records: move them back with loggerhead group seek`
-  logger.limited('consumer ahead', { event: 'fetch-beyond-end', partition: log.folder, offset }, text)
+function warnOutOfRange(wanted: SessionPartition, { broker, session }: RequestContext): void {
+  const { partitions, metadata } = broker.cluster
+  const source =
+    partitions.findById(wanted.topicId, wanted.index) ?? partitions.find(wanted.topic, wanted.index)
+  const offset = wanted.request.fetchOffset
+  if (!source || offset < 0) return
+  const { topic, topicId, index: partition, logStartOffset, log } = source
+  const client = session.clientHost
+  const warn = ({ event }: LogFields, text: string) =>
+    broker.logger.limited(event, { event, topic, partition, offset, client }, text)
+  const deleted = offsetsBetween(offset, logStartOffset, metadata.gaps.of(topicId, partition))
+  if (deleted > 0)
+    warn(
+      { event: 'fetch-below-start' },
+      `${deleted} offsets of ${log.folder} were deleted before a consumer at ${client} had read them. Raise retention.ms if it needs them`,
+    )
+  else if (offset > log.endOffset)
+    warn(
+      { event: 'fetch-beyond-end' },
+      `a consumer is at offset ${offset} of ${log.folder}, which ends at ${log.endOffset}. If the topic was restored or created again, its consumers may skip new records: move them back with loggerhead group seek`,
+    )
 }
 
 /**
