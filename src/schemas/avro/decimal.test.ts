@@ -39,6 +39,9 @@ test('a decimal is filled up to its scale, but never rounded', () => {
 test.each([
   [decimal(6, 2), '"12.50"'],
   [decimal(18, 2), '"12.50"'],
+  [decimal(6, 2), '"12"'],
+  [decimal(6, 2), '"0"'],
+  [decimal(6, 2), '"-5"'],
   [decimal(18, 0), '"-100"'],
   [decimal(200, 2), '"12.50"'],
   [decimal(6, 2), '"BOI="'],
@@ -48,6 +51,14 @@ test.each([
   [{ type: 'bytes', logicalType: 'big-decimal' }, '"12.50"'],
 ])('%j refuses %s, whose bytes would be another number', (type, json) => {
   expect(() => schemaOf(type).encode(json, [], new Budget())).toThrow('a string means the bytes of a decimal')
+})
+
+test.each(['2', '12', '12.50', '\x0012'])('the bytes %j of a decimal survive standard JSON', text => {
+  const schema = schemaOf(['null', decimal(18, 2)])
+  const payload = Buffer.from([2, 2 * text.length, ...Buffer.from(text)])
+  const json = schema.toJson(payload, [], new Budget(), 'standard')
+  expect(JSON.parse(json)).toEqual({ bytes: `\0${text}` })
+  expect(schema.encode(json, [], new Budget())).toEqual(payload)
 })
 
 test('bytes that exceed the precision are shown as they are', () => {

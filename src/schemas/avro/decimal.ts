@@ -3,6 +3,10 @@
  *
  * The bytes are the digits as an integer in two's complement. A value with more digits than its type allows
  * stays bytes, and so does every value of a type with more than `PRECISION_MAX` digits.
+ *
+ * Avro's JSON encoding has the bytes as a string, so `"12"` is 125.94 at a scale of 2, although its author
+ * probably means 12. Such a string is refused. Bytes that spell a number are shown with a leading zero byte,
+ * which changes the value for no reader, and which the encoder takes off again.
  */
 import { type Json, JsonNumber } from '../../base/json/json-parser.ts'
 import { logicalKeys } from './logical.ts'
@@ -44,14 +48,35 @@ export function decimalBytes(type: Type, value: Json): string | undefined {
 
 /**
  * Returns whether a string for a decimal type is most likely not meant as bytes, which is how Avro's JSON
- * encoding reads it: `"12.50"` would become 2112952865.76. One or two digits are the bytes of common values.
+ * encoding reads it: `"12.50"` would become 2112952865.76.
  */
 export function isMistakenForBytes(type: Type, text: string): boolean {
   if (type.kind !== 'bytes' && type.kind !== 'fixed') return false
   const logicalType = type.properties.get('logicalType')
   if (logicalType !== 'decimal' && logicalType !== 'big-decimal') return false
-  if (text.length > 2 && NUMERAL.test(text)) return true
+  // Without padding, a digit is the only way to write some common values as bytes.
+  if ((text.length > 1 || allowsPadding(type)) && NUMERAL.test(text)) return true
   return digitsOf(type) !== undefined && decimalJson(type, Buffer.from(text, 'latin1')) === undefined
+}
+
+/** Returns the string in JSON for some bytes of any type. */
+export function padNumeral(type: Type, bytes: string): string {
+  return spellsNumeral(type, bytes) ? `\0${bytes}` : bytes
+}
+
+/** The reverse of `padNumeral`. */
+export function unpadNumeral(type: Type, text: string): string {
+  return text.startsWith('\0') && spellsNumeral(type, text) ? text.slice(1) : text
+}
+
+function spellsNumeral(type: Type, text: string): boolean {
+  return allowsPadding(type) && NUMERAL.test(text.replace(/^\0+/, ''))
+}
+
+function allowsPadding(type: Type): boolean {
+  return (
+    type.kind === 'bytes' && type.properties.get('logicalType') === 'decimal' && logicalKeys(type).length > 0
+  )
 }
 
 export function digitsOf(type: Type): { precision: number; scale: number } | undefined {

@@ -7,7 +7,7 @@ import { type Json, JsonNumber } from '../../base/json/json-parser.ts'
 import type { Budget, JsonStyle } from '../format.ts'
 import { plainBranch, wrappedBranch } from './branches.ts'
 import { Cursor } from './cursor.ts'
-import { decimalJson } from './decimal.ts'
+import { decimalJson, padNumeral } from './decimal.ts'
 import { labelOf, type Type } from './model.ts'
 import { shortestFloat } from './numbers.ts'
 
@@ -97,7 +97,7 @@ export class Decoder extends Cursor {
         const bytes = this.bytes(this.#sizeOf(type, declared, depth))
         const decimal = this.#isStandard ? undefined : decimalJson(type, bytes)
         if (decimal) this.#budget.spend(4 + (decimal.text.length >> 3))
-        return decimal ?? bytes.toString('latin1')
+        return decimal ?? padNumeral(type, bytes.toString('latin1'))
       }
       case 'record': {
         const record = new Map<string, Json>()

@@ -7,7 +7,7 @@
 import { type Json, JsonNumber, type JsonObject, printJson } from '../../base/json/json-parser.ts'
 import { type Budget, SchemaError } from '../format.ts'
 import { fits, plainBranch, wrappedBranch } from './branches.ts'
-import { decimalBytes, digitsOf, isMistakenForBytes } from './decimal.ts'
+import { decimalBytes, digitsOf, isMistakenForBytes, unpadNumeral } from './decimal.ts'
 import { isValidDefault } from './defaults.ts'
 import { describe, labelOf, quote, type RecordType, type Type, type Union } from './model.ts'
 import { doubleOf } from './numbers.ts'
@@ -19,7 +19,8 @@ export function encode(type: Type, value: Json, budget: Budget): Buffer {
   const encoder = new Encoder(budget)
   encoder.write(type, value, false)
   // Confluent's serializers omit the length if the whole schema is `"bytes"`.
-  if (type.kind === 'bytes') return Buffer.from(decimalBytes(type, value) ?? (value as string), 'latin1')
+  if (type.kind === 'bytes')
+    return Buffer.from(decimalBytes(type, value) ?? unpadNumeral(type, value as string), 'latin1')
   return encoder.finish()
 }
 
@@ -74,7 +75,7 @@ class Encoder {
           this.#fail(
             `is ${quote(printJson(value))}, but a string means the bytes of a decimal; send ${expectationOf(type)}`,
           )
-        this.#text(decimalBytes(type, value) ?? (value as string), type.kind)
+        this.#text(decimalBytes(type, value) ?? unpadNumeral(type, value as string), type.kind)
         break
       case 'enum':
         this.#long(BigInt(type.ordinals.get(value as string)!))
