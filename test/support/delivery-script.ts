@@ -67,11 +67,13 @@ export class DeliveryScript {
   }
 
   fetch(memberId: string, records: number, isExact: boolean, hasOthers = false) {
-    const from = this.core.nextOffset
+    const { nextOffset, nextSuspect } = this.core
+    const takesSuspect = !hasOthers && nextSuspect < nextOffset
+    const from = takesSuspect ? nextSuspect : nextOffset
     const batches = this.log.filter(({ last }) => last >= from)
     if (batches.length === 0) return []
     const read = { from, to: batches.at(-1)!.last + 1, batches }
-    const selection = this.core.select(read, { records, isExact, hasOthers, takesSuspect: !hasOthers })
+    const selection = this.core.select(read, { records, isExact, hasOthers, takesSuspect })
     this.core.lock(selection, memberId, this.now)
     return selection.acquired
   }

@@ -69,7 +69,7 @@ async function serve(request: Request, context: RequestContext) {
   const [acknowledged] = await Promise.all([acknowledging, fetches && acquisition.run()])
   if (isClosing) await sessions.close(session)
   else if (fetches) await acquisition.finish()
-  const { results, throttleTimeMs, hasSuspect } = acquisition
+  const { results, throttleTimeMs, hasSuspect, mustDrain } = acquisition
   for (const [key, { topicId, index, errorCode, errorMessage }] of acknowledged) {
     const result = results.get(key) ?? new PartitionResult(topicId, index)
     result.acknowledgeErrorCode = errorCode
@@ -85,6 +85,7 @@ async function serve(request: Request, context: RequestContext) {
     responses,
     nodeEndpoints,
     hasSuspect,
+    mustDrain,
   }
 }
 

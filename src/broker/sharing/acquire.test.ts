@@ -182,11 +182,23 @@ test('a suspect gets a member to itself, and the other members go on', () =>
     dead.connection.close()
     await scene.produce(2, 1)
     await scene.cluster.pause(100)
-    expect([await a.fetch(100, 200), await b.fetch(), await b.fetch()]).toEqual(['', '0#2', ''])
-    await a.send('accept', 2)
-    expect([await a.fetch(), await a.fetch()]).toEqual(['1#2', ''])
+    expect([await b.fetch(), await b.fetch(), await a.fetch(1)]).toEqual(['0#2', '', '1:0'])
     await b.send('accept', 0)
-    expect(await b.fetch()).toBe('1:0-1')
+    expect([await b.fetch(), await b.fetch()]).toEqual(['1#2', ''])
+    await b.send('accept', 1)
+    expect(await b.fetch()).toBe('1:1')
+  }))
+
+test('while a suspect waits, one busy member is drained for a time', () =>
+  QueueScene.play({ group: { 'share.delivery.count.limit': 2 } }, async scene => {
+    const [dead, a, b] = [await scene.worker('dead'), await scene.worker('a'), await scene.worker('b')]
+    await scene.produce(9)
+    for (const member of [dead, a, b]) await member.fetch(1)
+    dead.connection.close()
+    await scene.cluster.pause(4_200)
+    expect([await a.fetch(1), await b.fetch(1)]).toEqual(['', '3'])
+    await scene.cluster.pause(1_000)
+    expect(await a.fetch(1)).toBe('4')
   }))
 
 test('logs each record that is rejected, or whose last delivery is released, expires or loses its member', () =>

@@ -10,8 +10,8 @@
  *
  * Invariants:
  * - A fetch whose session is over acquires nothing.
- * - A member that holds a suspect (`SharePartition`) holds no other record. While a suspect is next in one
- *   of its queues, it gets no others either. Otherwise a busy member would never be free for it.
+ * - A member that holds a suspect (`SharePartition`) holds no other record. Busy members get the records
+ *   after it, except for one that is being drained (`Drain`).
  */
 
 import { isPromise } from '../../base/built-ins.ts'
@@ -26,7 +26,6 @@ import { batchesOf, bytesOf } from '../fetching/slice-batches.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 import { PartitionResult, type Place, requireGroupRight, requireLed } from './acknowledge.ts'
 import type { Queue } from './queue.ts'
-import { limitOf } from './queue-settings.ts'
 import { keyOf, type SessionPartition, type ShareSession } from './sessions.ts'
 
 /** The acquire mode in which `maxRecords` is exact (KIP-1206). */
@@ -35,15 +34,16 @@ const FIRST_READ_BYTES = 256 << 10
 const READ_BYTES_MIN = 4 << 10
 /** A read is this much larger than the size of the last records suggests. */
 const READ_MARGIN = 1.1
-/** The time after which a fetch that is held back for a suspect looks again. */
-const HELD_BACK_MS = 50
+/** The time after which a fetch looks again, if its member holds a suspect or could get one. */
+const SUSPECT_POLL_MS = 50
 
 export class Acquisition {
   /** The partitions that the response must name, by `keyOf`. */
   readonly results = new Map<string, PartitionResult>()
   throttleTimeMs = 0
-  /** Whether the member must finish its records of other brokers, and then come for a suspect. */
+  /** The fields of the response with these names. */
   hasSuspect = false
+  mustDrain = false
   readonly #request: RequestOf<typeof ShareFetch>
   readonly #session: ShareSession
   readonly #context: RequestContext
@@ -91,10 +91,12 @@ export class Acquisition {
           clock.mono() - this.#arrivedAt,
           waitMsMax,
         )
-        if (this.results.size > this.#lastingErrors || this.#isFull || this.hasSuspect || this.#isOver) break
+        if (this.results.size > this.#lastingErrors || this.#isFull || this.mustDrain || this.#isOver) break
         // The offsets that were read had no records, or a queue has got some meanwhile.
         const hasMore =
-          maxRecords > 0 && !this.#isHeldBack && partitions.values().some(({ queue }) => queue?.hasRecords)
+          maxRecords > 0 &&
+          !this.#isHeldBack &&
+          (this.#takesSuspect || partitions.values().some(({ queue }) => queue?.hasRecords))
         if (remainingMs <= (hasMore ? -SKIP_MS : 0)) break
         await (hasMore ? turnBudget.pause() : this.#wait(remainingMs))
       }
@@ -122,7 +124,7 @@ export class Acquisition {
     if (opening.length > 0) await Promise.all(opening)
     for (const one of this.#choose(partitions)) {
       if (this.#isFull || this.#recordsLeft <= 0 || this.#isOver) return
-      if (!one.queue?.hasRecords || this.#hasResult(one)) continue
+      if (!this.#canTake(one.queue) || this.#hasResult(one)) continue
       const taking = this.#guard(one, () => this.#take(one, one.queue!))
       if (taking) await taking
     }
@@ -131,14 +133,32 @@ export class Acquisition {
   /** Returns the partitions from which the member may get records now. */
   #choose(partitions: SessionPartition[]): SessionPartition[] {
     const session = this.#session
-    const suspect = partitions.find(
-      one => one.queue?.core?.isSuspectNext && one.queue.hasRecords && !this.#hasResult(one),
-    )
-    this.#takesSuspect = suspect !== undefined
-    this.hasSuspect = this.#takesSuspect && this.#request.fetchesElsewhere
-    this.#isHeldBack = suspect ? this.hasSuspect || session.holdsRecords : session.holdsSuspect
+    const { fetchesElsewhere } = this.#request
+    const oldest = this.#findOldestSuspect(partitions)
+    const { queue } = oldest ?? {}
+    if (!queue) partitions.find(one => one.queue)?.queue?.group.drain.release(session.memberId)
+    const now = this.#context.broker.clock.mono()
+    const isDrained = queue?.group.drain.claim(session.memberId, queue.suspectsSince, now) ?? false
+    this.hasSuspect = oldest !== undefined && !session.holdsRecords
+    this.mustDrain = isDrained && fetchesElsewhere
+    this.#takesSuspect = this.hasSuspect && !fetchesElsewhere
+    this.#isHeldBack = !this.#takesSuspect && (isDrained || session.holdsSuspect)
     if (this.#isHeldBack) return []
-    return suspect ? [suspect] : partitions
+    return this.#takesSuspect ? [oldest!] : partitions
+  }
+
+  #findOldestSuspect(partitions: SessionPartition[]): SessionPartition | undefined {
+    return partitions
+      .filter(one => one.queue?.hasSuspect && !this.#hasResult(one))
+      .sort((a, b) => a.queue!.suspectsSince - b.queue!.suspectsSince)[0]
+  }
+
+  #canTake(queue: Queue | undefined): boolean {
+    return (this.#takesSuspect ? queue?.hasSuspect : queue?.hasRecords) ?? false
+  }
+
+  #positionIn({ core }: Queue): number {
+    return (this.#takesSuspect ? core?.nextSuspect : core?.nextOffset) ?? 0
   }
 
   #hasResult({ topicId, index }: Place): boolean {
@@ -205,13 +225,12 @@ export class Acquisition {
 
   /** Returns the offset at which to read, if the queue still has records. */
   #nextOffsetOf(queue: Queue): number | undefined {
-    const { core, partition } = queue
-    if (!core || !queue.hasRecords) return undefined
-    const afterGap = this.#context.broker.gaps?.skip(partition, core.nextOffset) ?? 0
-    if (core.nextOffset < afterGap)
-      queue.change(() => core.discard(core.nextOffset, afterGap - 1, () => false))
+    if (!this.#canTake(queue)) return undefined
+    const offset = this.#positionIn(queue)
+    const afterGap = this.#context.broker.gaps?.skip(queue.partition, offset) ?? 0
+    if (offset < afterGap) queue.change(core => core.discard(offset, afterGap - 1, () => false))
     queue.skipDeleted()
-    return core.nextOffset < limitOf(partition, queue.settings) ? core.nextOffset : undefined
+    return this.#canTake(queue) ? this.#positionIn(queue) : undefined
   }
 
   async #read(one: SessionPartition, queue: Queue): Promise<void> {
@@ -225,7 +244,7 @@ export class Acquisition {
     )
     const reserving = responses.reserve(
       Math.max(0, wanted),
-      () => partition.isInMemory(queue.core?.nextOffset ?? 0),
+      () => partition.isInMemory(this.#positionIn(queue)),
       this.#context.session,
     )
     const room = isPromise(reserving) ? await reserving : reserving
@@ -239,7 +258,7 @@ export class Acquisition {
       slice = isPromise(reading) ? await reading : reading
       if (slice.pending) queue.awaitBucket(offset, slice.pending.retry)
       if (slice.pending?.error) throw slice.pending.error
-      if (queue.hasRecords && !slice.pending && !this.#isOver && this.#lock(one, queue, offset, slice))
+      if (this.#canTake(queue) && !slice.pending && !this.#isOver && this.#lock(one, queue, offset, slice))
         keptBytes = slice.bytes
     } catch (error) {
       // Retention has deleted the records meanwhile. The next read begins after them.
@@ -295,6 +314,7 @@ export class Acquisition {
     const { clock } = this.#context.broker
     const session = this.#session
     const queues = Array.from(session.partitions.values(), ({ queue }) => queue)
+    const polls = this.#isHeldBack || queues.some(queue => queue && queue.suspectsSince < Infinity)
     return new Promise(resolve => {
       const wake = () => {
         timer.cancel()
@@ -302,7 +322,7 @@ export class Acquisition {
         for (const queue of queues) queue?.unwait(wake)
         resolve()
       }
-      const timer = clock.after(this.#isHeldBack ? Math.min(ms, HELD_BACK_MS) : ms, wake, 'share-fetch-wait')
+      const timer = clock.after(polls ? Math.min(ms, SUSPECT_POLL_MS) : ms, wake, 'share-fetch-wait')
       session.wake?.()
       session.wake = wake
       // A fetch that is held back stays out of the lines, and passes on the turn that may have woken it.

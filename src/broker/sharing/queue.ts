@@ -27,6 +27,7 @@ import type { Epochs, ShareKey } from '../../coordinator/share-state/share-state
 import { errorCodeOf } from '../../protocol/error-code-of.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import type { DeadLetters, LetterSource } from './dead-letters.ts'
+import type { Drain } from './drain.ts'
 import { firstOffsetOf, limitOf, type QueueSettings } from './queue-settings.ts'
 import { isRefusal, type StateClient } from './state-client.ts'
 
@@ -47,6 +48,7 @@ export interface QueueGroup {
   readonly id: string
   settings: QueueSettings
   readonly counts: DeliveryCounts & { deadLetters: number }
+  readonly drain: Drain
 }
 
 const LETTER_RETRY_MS_MIN = 100
@@ -76,6 +78,8 @@ export class Queue implements Sleeper, LetterSource {
   readonly reads = new Semaphore(1)
   /** The size of a record in the last read, from which the size of the next one follows. */
   bytesPerRecord = 0
+  /** The time since which suspects have been waiting, on the monotonic clock. Infinity if none does. */
+  suspectsSince = Infinity
   readonly #world: QueueWorld
   readonly #key: ShareKey
   readonly #term: number
@@ -87,8 +91,8 @@ export class Queue implements Sleeper, LetterSource {
   #nextWrite: Write | undefined
   /** The time at which the last successful write was sent. No later leader had read the state by then. */
   #ledAt = Number.NEGATIVE_INFINITY
-  /** The offset whose batch is on its way from the bucket. */
-  #coldOffset = -1
+  /** The offsets whose batches are on their way from the bucket. */
+  readonly #coldOffsets = new Set<number>()
   #givenUp: Digest<GivenUp['cause']> | undefined
   #users = 0
   #unfinished = 0
@@ -123,12 +127,17 @@ export class Queue implements Sleeper, LetterSource {
 
   /** Whether a fetch would get something now. */
   get hasRecords(): boolean {
-    return (
-      this.core !== undefined &&
-      !this.#isStalled &&
-      this.core.nextOffset !== this.#coldOffset &&
-      this.core.nextOffset < limitOf(this.partition, this.settings)
-    )
+    return this.#canDeliver(this.core?.nextOffset)
+  }
+
+  /** Whether a free member would get a suspect now. */
+  get hasSuspect(): boolean {
+    return this.suspectsSince < Infinity && this.#canDeliver(this.core?.nextSuspect)
+  }
+
+  #canDeliver(offset: number | undefined): boolean {
+    if (offset === undefined || this.#isStalled || this.#coldOffsets.has(offset)) return false
+    return offset < limitOf(this.partition, this.settings)
   }
 
   /** The number of records that wait for their dead letters, if the last try to write these has failed. */
@@ -166,9 +175,9 @@ export class Queue implements Sleeper, LetterSource {
 
   /** Lets fetches wait, or serve their other partitions, until the batch at an offset has arrived. */
   awaitBucket(offset: number, loading: Promise<void>): void {
-    this.#coldOffset = offset
+    this.#coldOffsets.add(offset)
     void loading.then(() => {
-      if (this.#coldOffset === offset) this.#coldOffset = -1
+      this.#coldOffsets.delete(offset)
       this.offer()
     })
   }
@@ -180,6 +189,7 @@ export class Queue implements Sleeper, LetterSource {
     const result = run(core, this.#world.clock.mono())
     for (const one of core.takeGivenUp()) this.#noteGivenUp(one)
     this.#count(Math.min(core.ranges.unfinished, COUNTED_MAX))
+    this.#noteSuspects(core)
     this.#world.deadlines.watch(this)
     if (core.hasChanges) {
       this.#nextWrite ??= newWrite()
@@ -225,7 +235,9 @@ export class Queue implements Sleeper, LetterSource {
 
   /** Finishes the available records that retention or an operator has deleted. */
   skipDeleted(): void {
-    const [first, start] = [this.core?.nextOffset ?? Infinity, this.partition.logStartOffset]
+    if (!this.core) return
+    const first = Math.min(this.core.nextOffset, this.core.nextSuspect)
+    const start = this.partition.logStartOffset
     if (first < start) this.change(core => core.discard(first, start - 1, () => true))
   }
 
@@ -408,6 +420,15 @@ export class Queue implements Sleeper, LetterSource {
     const growth = unfinished - this.#unfinished
     this.#unfinished = unfinished
     if (growth !== 0) this.#world.addUnfinished(growth)
+  }
+
+  #noteSuspects({ nextSuspect }: SharePartition): void {
+    if (nextSuspect === Infinity) this.suspectsSince = Infinity
+    else if (this.suspectsSince === Infinity) {
+      this.suspectsSince = this.#world.clock.mono()
+      // The first fetch in the line may be that of a busy member.
+      for (const wake of [...this.#waiters]) wake()
+    }
   }
 
   #noteGivenUp(range: GivenUp): void {

@@ -14,6 +14,7 @@ import { KafkaError, LimitError } from '../../protocol/errors.ts'
 import type { LimitHits } from '../requests/limit-hits.ts'
 import type { SettingsAgreement } from '../settings/agreement.ts'
 import type { SettingsReader } from '../settings/broker-settings.ts'
+import { Drain } from './drain.ts'
 import { Queue, type QueueGroup, type QueueWorld } from './queue.ts'
 import { type QueueSettings, queueSettingsOf } from './queue-settings.ts'
 
@@ -179,7 +180,7 @@ export class Queues {
 }
 
 function newGroup(id: string, settings: QueueSettings, counts = noCounts()): LoadedGroup {
-  return { id, settings, counts, queues: new Map() }
+  return { id, settings, counts, drain: new Drain(), queues: new Map() }
 }
 
 function noCounts(): QueueGroup['counts'] {

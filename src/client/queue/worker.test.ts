@@ -432,3 +432,38 @@ test.each([
     await cluster.until(() => started === workers + limit)
   }, example.replicas),
 )
+
+test.each([{ replicas: [[1]] }, { replicas: THREE_LEADERS }])(
+  'jobs pass a suspect, which runs alone although the worker is never idle: $replicas.length leaders',
+  ({ replicas }) =>
+    play(async (scene, cluster) => {
+      const config = { 'share.delivery.count.limit': 2 }
+      let isTaken = false
+      const hang = () => {
+        isTaken = true
+        return never()
+      }
+      await scene.add(['suspect'])
+      await scene.work(hang, { concurrency: 1, config }, 'dead')
+      await cluster.until(() => isTaken)
+      const running = new Set<string>()
+      const besideSuspect = new Set<string>()
+      const handler = async ({ value }: Job) => {
+        const name = String(value)
+        running.add(name)
+        if (running.has('suspect')) for (const one of running) besideSuspect.add(one)
+        await cluster.pause(name === 'long' ? 12_000 : 500)
+        running.delete(name)
+      }
+      await scene.add(['long'], replicas.length - 1)
+      await scene.work(handler, { concurrency: 5, config })
+      await cluster.until(() => running.has('long'))
+      scene.hosts.get('dead')!.kill()
+      await cluster.pause(100)
+      await scene.add(numbers(400))
+      await cluster.until(() => !running.has('long'), 20_000)
+      expect(scene.confirmed.length).toBeGreaterThan(50)
+      await cluster.until(() => besideSuspect.size > 0 && !running.has('suspect'), 10_000)
+      expect([...besideSuspect]).toEqual(['suspect'])
+    }, replicas),
+)

@@ -186,12 +186,13 @@ export class ShareConsumer {
     if (isolated && this.#isBusy(isolated)) return
     this.#isolated = undefined
     const all = [...this.#sessions.values()].filter(session => session.canFetch)
-    const withSuspect = all.find(session => session.hasSuspect)
+    const isFree = () => !this.#sessions.values().some(session => session.holdsRecords)
+    const withSuspect = all.find(session => session.mustDrain || (session.hasSuspect && isFree()))
     if (withSuspect) this.#isolate(withSuspect)
     else this.#divideDemand(all)
   }
 
-  /** Fetches a suspect when all other records are done. Until then, asks whether another member has it. */
+  /** Fetches a suspect when all other records are done. Until then, asks whether that is still wanted. */
   #isolate(session: ShareSession): void {
     if (!session.isReady) return
     if (!this.#sessions.values().some(one => this.#isBusy(one))) this.#isolated = session
@@ -242,7 +243,7 @@ export class ShareConsumer {
     )
     this.#fetching.delete(session)
     // Another member was quicker to take the suspect.
-    if (session === this.#isolated && deliveries[0]?.deliveryCount === 1) this.#isolated = undefined
+    if (session === this.#isolated && !session.hasSuspect) this.#isolated = undefined
     this.request(count - deliveries.length)
     for (const delivery of deliveries) this.#options.deliver(delivery)
     this.#options.fetched?.()

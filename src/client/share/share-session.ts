@@ -71,8 +71,10 @@ interface Slot {
 export class ShareSession {
   /** Whether the last fetch has brought records, so that the leader probably has more. */
   hasBacklog = false
-  /** Whether the leader's next record must run alone. */
+  /** Whether the leader had a record that must run alone. */
   hasSuspect = false
+  /** Whether the leader wants this member to become free for such a record. */
+  mustDrain = false
   /** The time of the last fetch that asked for records. */
   fetchedMs = Number.NEGATIVE_INFINITY
   readonly #clock: Clock
@@ -248,6 +250,7 @@ export class ShareSession {
     for (const slot of forgotten) slot.isListed = false
     this.hasBacklog = false
     this.hasSuspect = answer.hasSuspect
+    this.mustDrain = answer.mustDrain
     for (const { topicId, partitions } of answer.responses)
       for (const part of partitions)
         this.#receive(topicId, part, decoded.get(part) ?? [], sentMs + this.#lockMs, deliveries)

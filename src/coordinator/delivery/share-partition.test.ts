@@ -49,6 +49,7 @@ interface Entry {
   state: 'available' | 'acquired' | 'released' | 'rejected' | 'archiving' | 'finished'
   count: number
   owner?: string
+  isSuspect?: boolean
   /** The end of the lock, or of the back-off. */
   until: number
 }
@@ -114,29 +115,32 @@ class Model {
     else if (dice < 94) this.#archive()
     else if (dice < 98) {
       this.#script.run(`close ${member}`)
-      for (const entry of this.#in('acquired')) if (entry.owner === member) this.#release(entry)
+      for (const entry of this.#in('acquired')) if (entry.owner === member) this.#abandon(entry)
     } else {
       this.#script.failOver()
       this.#entries = structuredClone(this.#stored)
-      for (const entry of this.#in('available')) entry.until = this.#backoffEndOf(entry)
+      for (const entry of this.#in('available'))
+        Object.assign(entry, { until: this.#backoffEndOf(entry), isSuspect: this.#hasOneLeft(entry) })
     }
   }
 
   #fetch(owner: string, records: number, isExact: boolean): number[] {
     const { now, group } = this.#script
     const free = [...this.#entries].filter(([, one]) => one.state === 'available' && one.until <= now)
+    const due = free[0]?.[1].isSuspect ? [free[0]] : free.filter(([, one]) => !one.isSuspect)
     const offsets = []
     for (const { firstOffset, lastOffset, deliveryCount } of this.#script.fetch(owner, records, isExact)) {
       for (let offset = firstOffset; offset <= lastOffset; offset++) {
-        const [lowest, entry] = free[offsets.push(offset) - 1]!
+        const [lowest, entry] = due[offsets.push(offset) - 1]!
         assert(
           offset === lowest && deliveryCount === entry.count + 1,
-          'a member gets the lowest available offsets',
+          'a member gets one suspect, or the lowest other available offsets',
         )
         Object.assign(entry, {
           state: 'acquired',
           count: deliveryCount,
           owner,
+          isSuspect: false,
           until: now + group.settings.lockMs,
         })
       }
@@ -165,6 +169,15 @@ class Model {
     }
   }
 
+  #abandon(entry: Entry): void {
+    entry.isSuspect = this.#hasOneLeft(entry)
+    this.#release(entry)
+  }
+
+  #hasOneLeft({ count }: Entry): boolean {
+    return count + 1 >= this.#script.group.settings.deliveryLimit
+  }
+
   #release(entry: Entry): void {
     if (entry.count >= this.#script.group.settings.deliveryLimit) this.#reject(entry)
     else Object.assign(entry, { state: 'released', until: this.#backoffEndOf(entry) })
@@ -180,7 +193,7 @@ class Model {
 
   #advance(ms: number): void {
     this.#script.advance(ms)
-    for (const entry of this.#in('acquired')) if (entry.until <= this.#script.now) this.#release(entry)
+    for (const entry of this.#in('acquired')) if (entry.until <= this.#script.now) this.#abandon(entry)
   }
 
   #archive(): void {

@@ -14,7 +14,7 @@
  *
  * A record is a suspect if it has one delivery left, and the one before has ended without an acknowledgement.
  * It may have crashed or frozen its member, or only have run beside a record that did. So it gets a member to
- * itself (decision 0109).
+ * itself, and the records after it do not wait for that (decision 0109).
  *
  * Invariants:
  * 1. An offset has at most one owner.
@@ -91,7 +91,7 @@ export interface Demand {
   readonly isExact: boolean
   /** Whether the response has records of other partitions already. */
   readonly hasOthers: boolean
-  /** Whether the member holds no record, and will get no other while it holds a suspect. */
+  /** Whether the member is free, and gets one suspect in place of other records. */
   readonly takesSuspect: boolean
 }
 
@@ -148,22 +148,21 @@ export class SharePartition {
     return this.ranges.unfinished === this.ranges.sizes.available
   }
 
-  /** The lowest offset that a member could get, if the log has it. Infinity if the window is full. */
+  /** The lowest offset that any member could get, if the log has it. Infinity if the window is full. */
   get nextOffset(): number {
-    const { ranges } = this
-    return (
-      this.#firstAvailable?.first ?? (ranges.unfinished < this.#group.settings.window ? ranges.end : Infinity)
-    )
+    const { unfinished, end } = this.ranges
+    return this.#firstAvailable('') ?? (unfinished < this.#group.settings.window ? end : Infinity)
   }
 
-  /** Whether the record at `nextOffset` is a suspect. */
-  get isSuspectNext(): boolean {
-    return this.#firstAvailable?.status.label === SUSPECT
+  /** The lowest offset that only a free member could get, or Infinity. */
+  get nextSuspect(): number {
+    return this.#firstAvailable(SUSPECT) ?? Infinity
   }
 
-  get #firstAvailable(): Range | undefined {
+  #firstAvailable(label: string): number | undefined {
     const { sizes, all } = this.ranges
-    return sizes.available > 0 ? all.find(({ status }) => status.state === 'available') : undefined
+    if (sizes.available === 0) return undefined
+    return all.find(({ status }) => status.state === 'available' && status.label === label)?.first
   }
 
   hasLocksOf(memberId: string): boolean {
@@ -285,13 +284,14 @@ export class SharePartition {
     const room = this.#group.settings.window - ranges.unfinished
     const isExact = demand.isExact || !this.#group.settings.roundsUp
     const added = isExact ? Math.min(room, wanted) : ROUNDING_MAX
-    if (room > 0) ranges.extend(Math.min(batch.last, ranges.end + added - 1), NEW)
+    if (room > 0 && !demand.takesSuspect) ranges.extend(Math.min(batch.last, ranges.end + added - 1), NEW)
     let left = isExact ? wanted : ROUNDING_MAX
     for (const range of ranges.between(batch.first, batch.last)) {
-      if (range.status.state !== 'available') continue
-      const sizeMax = this.#sizeMaxOf(range.status, batch, demand)
+      if (range.status.state !== 'available' || (range.status.label === SUSPECT) !== demand.takesSuspect)
+        continue
+      const sizeMax = this.#sizeMaxOf(range.status, batch)
       const isIsolated = sizeMax < Infinity
-      if (sizeMax === 0 || (isIsolated && (selection.size > 0 || demand.hasOthers))) return false
+      if (isIsolated && (selection.size > 0 || demand.hasOthers)) return false
       const size = Math.min(sizeOf(range), left, sizeMax)
       addTo(selection, batch, range, size)
       selection.isIsolated = isIsolated
@@ -305,8 +305,8 @@ export class SharePartition {
    * A record that crashes its consumer must not use up the deliveries of its neighbours (KAFKA-17541). So
    * from half of the limit on, each delivery has half as many records, and the last one has a single record.
    */
-  #sizeMaxOf({ count, label }: Status, batch: LogBatch, { takesSuspect }: Demand): number {
-    if (label === SUSPECT) return takesSuspect ? 1 : 0
+  #sizeMaxOf({ count, label }: Status, batch: LogBatch): number {
+    if (label === SUSPECT) return 1
     const { deliveryLimit } = this.#group.settings
     const halvings = count - Math.max(2, Math.ceil(deliveryLimit / 2)) + 1
     if (halvings <= 0) return Infinity

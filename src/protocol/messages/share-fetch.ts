@@ -74,7 +74,9 @@ export const ShareFetch = api(78, 'ShareFetch', {
       port: int32,
       rack: string.nullable().default(null),
     }),
-    /** Ours: such a record is next, and waits for a request without `fetchesElsewhere`. */
+    /** Ours: such a record is in the response, or would be without `fetchesElsewhere`. */
     hasSuspect: bool.since(2).tagged(OWN_TAGS),
+    /** Ours: the member must fetch from no other broker, so that it becomes free for such a record. */
+    mustDrain: bool.since(2).tagged(OWN_TAGS + 1),
   },
 })
