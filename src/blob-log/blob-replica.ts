@@ -93,6 +93,11 @@ export class BlobReplica {
     return { logBytes: this.#log.sizeBytes, liveBytes: this.index.live.total }
   }
 
+  /** For a few seconds, has even a little garbage collected. */
+  shrink(): void {
+    this.#collector.shrink()
+  }
+
   /** Runs a command. Rejects with NOT_COORDINATOR only if it has changed nothing. */
   write(name: string, input: unknown, ticket?: Ticket): Promise<unknown> {
     const command = (transaction: Transaction) => {

@@ -14,6 +14,7 @@ export type BlobRequest =
   | { readonly type: 'read'; readonly name: string; readonly reader?: string }
   | { readonly type: 'open' | 'close'; readonly reader: string }
   | { readonly type: 'usage' | 'free' }
+  | { readonly type: 'refill'; readonly bytesMax: number }
 
 /** An error keeps its message, which the link between brokers would drop. */
 interface ResponseHead {

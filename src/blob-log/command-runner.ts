@@ -44,8 +44,12 @@ export interface Room {
   isFull(): boolean
   /** Returns whether the disk of another replica is full. */
   hasFullPeer(): boolean
+  /** Returns whether a majority of the voters may have more free space than this replica. */
+  isAmongFullest(): boolean
   /** Returns how many more bytes of data this disk takes. */
   freeBytes(): number
+  /** Returns how many bytes even a full disk can do without. */
+  spareBytes(): number
   /** Returns why new data is refused now, if it is. The disks of the followers count too. */
   findRefusal(): string | undefined
   noteWritten(bytes: number): void

@@ -44,6 +44,8 @@ const LOOK_MS = 1_000
 /** The active segment rolls if it is half dead, by at least this share of a full one, and idle this long. */
 const ROLL_SHARE = 1 / 256
 const IDLE_MS = 10_000
+/** Longer than the time between two requests of a follower that waits for a smaller log. */
+const SHRINK_MS = 15_000
 
 export interface GarbageCollectorOptions {
   readonly partition: Partition
@@ -96,6 +98,7 @@ export class GarbageCollector implements Collector {
   #collecting: Promise<unknown> | undefined
   #timer: Timer | undefined
   #changedAt: number
+  #shrinksUntil = Number.NEGATIVE_INFINITY
   #isSpareWithheld = false
   #isClosed = false
 
@@ -103,7 +106,12 @@ export class GarbageCollector implements Collector {
     this.#options = options
     this.#changedAt = options.clock.mono()
     options.cleaner.collectors.set(options.partition.log.folder, this)
-    options.partition.log.spareBytes = SPARE_BYTES
+    this.#renewSpare()
+  }
+
+  shrink(): void {
+    this.#shrinksUntil = this.#options.clock.mono() + SHRINK_MS
+    this.#lookSoon()
   }
 
   /** Called when records were applied. The cleaner need not wait for its next round if they free much. */
@@ -122,7 +130,15 @@ export class GarbageCollector implements Collector {
   #isNeededToCommit(): boolean {
     const { partition, room } = this.#options
     const { isLeader, voters, id } = partition.replica
-    return isLeader || room.hasFullPeer() || (voters.members.includes(id) && voters.members.length < 3)
+    if (isLeader || !voters.members.includes(id)) return isLeader
+    return voters.members.length < 3 || (room.hasFullPeer() && !room.isAmongFullest())
+  }
+
+  /** Lets the log take deletions. Only a replica that must confirm them gets the last bytes of a disk. */
+  #renewSpare(): void {
+    const { partition, room } = this.#options
+    this.#isSpareWithheld = room.isFull() && !this.#isNeededToCommit()
+    partition.log.spareBytes = this.#isSpareWithheld ? Math.min(SPARE_BYTES, room.spareBytes()) : SPARE_BYTES
   }
 
   #lookSoon(): void {
@@ -138,10 +154,8 @@ export class GarbageCollector implements Collector {
   async prepare(log: PartitionLog, untouchableFrom: number): Promise<Collect | undefined> {
     const { partition, index, views, room } = this.#options
     if (log !== partition.log) return undefined
-    if (!room.isFull() || (this.#isSpareWithheld && this.#isNeededToCommit())) {
-      log.spareBytes = SPARE_BYTES
-      this.#isSpareWithheld = false
-    }
+    const isWanted = this.#isSpareWithheld && (room.hasFullPeer() || this.#isNeededToCommit())
+    if (!room.isFull() || isWanted) this.#renewSpare()
     if (this.#isRollDue(log)) {
       await log.rollEarly()
       this.#lookSoon()
@@ -311,12 +325,13 @@ export class GarbageCollector implements Collector {
   }
 
   #limitsOf({ sizeBytes, settings: { segmentBytes, indexBytesMax } }: PartitionLog) {
-    const { room, index } = this.#options
+    const { room, index, clock } = this.#options
     return {
       segmentBytes,
       indexBytesMax,
       freeBytes: room.freeBytes(),
       hasFullPeer: room.hasFullPeer(),
+      mustShrink: clock.mono() < this.#shrinksUntil,
       garbageBytes: sizeBytes - index.live.total,
     }
   }

@@ -48,11 +48,13 @@ export interface PlanLimits {
   readonly garbageBytes: number
   /** Whether another replica has no room. It may need a copy of this log without the garbage. */
   readonly hasFullPeer?: boolean
+  /** Whether such a replica waits for the copy, and has room for the live records. */
+  readonly mustShrink?: boolean
 }
 
 export function isWorthRewriting(segment: WeighedSegment, limits: PlanLimits): boolean {
-  const { freeBytes, garbageBytes, hasFullPeer } = limits
-  if (freeBytes === 0) return deadShareOf(segment) >= LAST_DEAD_SHARE
+  const { freeBytes, garbageBytes, hasFullPeer, mustShrink } = limits
+  if (freeBytes === 0 || mustShrink) return deadShareOf(segment) >= LAST_DEAD_SHARE
   return deadShareOf(segment) >= (hasFullPeer || garbageBytes > freeBytes ? SCARCE_DEAD_SHARE : DEAD_SHARE)
 }
 

@@ -56,7 +56,7 @@ import { openCoordinators } from './coordinators.ts'
 import { FetchSessions } from './fetching/fetch-sessions.ts'
 import { COORDINATOR_TOPICS, StateEngines } from './groups/state-engines.ts'
 import { handlers } from './handlers/index.ts'
-import { openHousekeeping } from './housekeeping.ts'
+import { openDiskSpace, openHousekeeping } from './housekeeping.ts'
 import { AppendTraces } from './insight/append-traces.ts'
 import { Insight } from './insight/insight.ts'
 import type { InternalTopic } from './internal-topics/internal-topic.ts'
@@ -348,6 +348,7 @@ async function openCluster(start: Start, { folders, directories, producers, time
   const engines = new StateEngines({ config, clock, logger, directories })
   stops.push(() => engines.close())
   await engines.prepare()
+  const space = await openDiskSpace(start, directories)
   const metadata = new Metadata()
   const settings = new SettingsInForce(config, metadata)
   const agreement = new SettingsAgreement(settings, metadata)
@@ -385,7 +386,7 @@ async function openCluster(start: Start, { folders, directories, producers, time
   const floorOf = (log: PartitionLog) => Math.min(engines.floorOf(log), cluster.heldByAllEnd(log))
   const housekeeping = openHousekeeping({
     config,
-    disk,
+    space,
     clock,
     logger,
     time,

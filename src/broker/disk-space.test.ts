@@ -33,9 +33,9 @@ async function watch(more: Partial<DiskSpaceOptions> = {}, totalBytes = 100 * GI
     reserveRatio: 0.05,
     alertRatio: 0.8,
     alertBytes: 100 * GIB,
-    onReserve: () => void calls.push('reserve'),
     ...more,
   })
+  space.onFull.subscribe(() => void calls.push('reserve'))
   const answers = (availableBytes: number) => {
     answer = { availableBytes, totalBytes }
   }
@@ -120,7 +120,7 @@ test('the alert comes before a large reserve slows producers down', async () => 
   expect(events).toEqual(['disk-nearly-full'])
 })
 
-test('onReserve is called once when free space falls below the reserve', async () => {
+test('onFull is notified once when free space falls below the reserve', async () => {
   const { calls, free } = await watch()
   await free(GIB / 2)
   await free(GIB / 3)
@@ -164,7 +164,7 @@ test('free space is checked every second, so writes resume soon', async () => {
   await one.clock.advance(10_000)
 })
 
-test('onReserve is repeated every five seconds until free space is above the reserve', async () => {
+test('onFull is repeated every five seconds until free space is above the reserve', async () => {
   const { one, space, calls, free } = await watch()
   await free(0)
   await space.start()
@@ -215,7 +215,6 @@ test('a disk with unknown free space never refuses producers, and is reported on
     reserveRatio: 0.05,
     alertRatio: 0.8,
     alertBytes: 100 * GIB,
-    onReserve: () => {},
   })
   await space.poll()
   await space.poll()

@@ -35,11 +35,6 @@ export interface DiskSpaceOptions {
   alertRatio: number
   /** While more than this is free, there is no alert, however large the used share is. */
   alertBytes: number
-  /**
-   * Called when the free space of a directory falls below its reserve, and then every five seconds until
-   * producers may write again. The callback should free space.
-   */
-  onReserve: () => void
 }
 
 /** The free space of one log directory. */
@@ -84,13 +79,16 @@ type State = { -readonly [K in keyof DirectorySpace]: DirectorySpace[K] } & {
   isUnknown: boolean
   /** The number of bytes that producers have written since the last check. */
   writtenBytes: number
-  /** The time at which `onReserve` was last called for this directory. */
+  /** The time at which `onFull` was last notified for this directory. */
   askedAt: number
 }
 
 /** Checks the free space of all log directories at intervals, and stores the results. */
 export class DiskSpace {
-  /** Notified with the full directory whenever `onReserve` is called. */
+  /**
+   * Notified when the free space of a directory falls below its reserve, and then every five seconds until
+   * producers may write again. Subscribers should free space.
+   */
   readonly onFull = new Subscribers<[root: string]>()
   readonly #options: DiskSpaceOptions
   readonly #states = new Map<string, State>()
@@ -137,6 +135,12 @@ export class DiskSpace {
   reserveOf(totalBytes: number): number {
     const { reserveBytes, reserveRatio } = this.#options
     return Math.min(reserveBytes, Math.floor(totalBytes * reserveRatio))
+  }
+
+  /** Returns the free bytes beyond half of those that are kept for the metadata log and for checkpoints. */
+  spareBytesOf(root: string): number {
+    const { availableBytes = Infinity, reserveBytes = 0 } = this.#states.get(root) ?? {}
+    return Math.max(0, availableBytes - (reserveBytes * OWN_SHARE) / 2)
   }
 
   find(root: string): DirectorySpace | undefined {
@@ -246,14 +250,13 @@ export class DiskSpace {
   }
 
   /**
-   * Calls `onReserve`, but at most every five seconds while the free space stays below the reserve. The call
+   * Notifies `onFull`, but at most every five seconds while the free space stays below the reserve. The call
    * is repeated because more records might have expired or been deleted since the last call.
    */
   #askForSpace(state: State, isNews: boolean): void {
     const now = this.#options.clock.mono()
     if (!isNews && now - state.askedAt < FREE_EVERY_MS) return
     state.askedAt = now
-    this.#options.onReserve()
     this.onFull.notify(state.root)
   }
 

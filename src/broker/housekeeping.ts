@@ -30,19 +30,39 @@ export interface Housekeeping {
   close(): Promise<void>
 }
 
-export interface HousekeepingOptions extends Pick<World, 'disk' | 'clock'> {
+export interface HousekeepingOptions extends Pick<World, 'clock'> {
   config: Config
   logger: Logger
   time: RetentionClock
   directories: readonly LogDirectory[]
+  space: DiskSpace
   cluster: Cluster
   agreement: SettingsAgreement
   /** Returns the offset below which compaction may remove tombstones from a log. */
   floorOf: (log: PartitionLog) => number
 }
 
+/** Must come before the cluster opens. Followers then copy records at once, and would fill the last bytes. */
+export async function openDiskSpace(
+  { config, disk, clock, logger }: Pick<HousekeepingOptions & World, 'config' | 'disk' | 'clock' | 'logger'>,
+  directories: readonly LogDirectory[],
+): Promise<DiskSpace> {
+  const space = new DiskSpace({
+    disk,
+    clock,
+    logger,
+    directories,
+    reserveBytes: config.value('loggerhead.disk.reserve.bytes'),
+    reserveRatio: config.value('loggerhead.disk.reserve.ratio'),
+    alertBytes: config.value('loggerhead.disk.alert.bytes'),
+    alertRatio: config.value('loggerhead.disk.alert.ratio'),
+  })
+  if (config.quorum) await space.poll()
+  return space
+}
+
 export function openHousekeeping(options: HousekeepingOptions): Housekeeping {
-  const { config, disk, clock, time, logger, directories } = options
+  const { config, clock, time, logger, directories, space } = options
   const parts = { directories, clock, time, logger }
   // A broker that is cut off does not learn that somebody has raised a retention.
   const isCutOff = () => options.cluster.controllerId < 0
@@ -61,17 +81,6 @@ export function openHousekeeping(options: HousekeepingOptions): Housekeeping {
     hasOldGuards: () => hasOldGuards(options.cluster),
     isFull: root => space.refusalOf(root) !== undefined,
   })
-  const space: DiskSpace = new DiskSpace({
-    disk,
-    clock,
-    logger,
-    directories,
-    reserveBytes: config.value('loggerhead.disk.reserve.bytes'),
-    reserveRatio: config.value('loggerhead.disk.reserve.ratio'),
-    alertBytes: config.value('loggerhead.disk.alert.bytes'),
-    alertRatio: config.value('loggerhead.disk.alert.ratio'),
-    onReserve: () => void retention.run({ urgent: true }),
-  })
   const { diskWatch } = options.cluster
   const { scrubber, repairs } = startRepairs(options)
   return {
@@ -81,6 +90,7 @@ export function openHousekeeping(options: HousekeepingOptions): Housekeeping {
     retention,
     cleaner,
     async start() {
+      space.onFull.subscribe(() => void retention.run({ urgent: true }))
       await space.start()
       diskWatch?.start(root => space.refusalOf(root) !== undefined)
       retention.start(config.value('loggerhead.retention.initial.delay.ms'))

@@ -72,28 +72,70 @@ test.each(Object.keys(CLIENTS))('deleting every third part of %s frees a full di
   ),
 )
 
-test('deleting every third part frees a follower that has fallen behind on its own full disk', () =>
-  playExports(
-    async ({ cluster }) => {
-      const client = await CLIENTS['a volume with a snapshot']!(cluster)
-      const replicaOn = (id: number) => blobPartitionOf(cluster.brokers.get(id), '__volume.x')!.replica
-      const leader = replicaOn(1).leaderId
-      const full = leader === 3 ? 2 : 3
-      const { disk } = cluster.hosts.get(full)!
-      const { totalBytes, availableBytes } = await disk.space('/')
-      disk.quotaBytes = totalBytes - availableBytes + (12 << 20)
-      const numbers = Array.from({ length: 104 }, (_, number) => number)
-      for (const number of numbers) await client.write(number).then(() => cluster.pause(10))
-      const { id } = replicaOn(full)
-      await cluster.pause(35_000)
-      expect([replicaOn(full).id, replicaOn(leader).inSync.length]).toEqual([id, 2])
+const THREE_BROKERS = { settings: { ...settings, 'loggerhead.disk.reserve.bytes': 6 << 20 }, brokers: 3 }
 
-      await client.remove(numbers.filter(number => number % 3 === 0))
-      await cluster.until(() => replicaOn(leader).inSync.length === 3, 120_000)
-      await cluster.pause(2_000)
-      const recordsOn = (nodeId: number) => recordsOf(cluster.brokers.get(nodeId)!, '__volume.x')
-      expect(await recordsOn(full)).toEqual(await recordsOn(leader))
-      expect((await disk.space('/')).availableBytes).toBeGreaterThan(2 << 20)
-    },
-    { settings: { ...settings, 'loggerhead.disk.reserve.bytes': 6 << 20 }, brokers: 3 },
-  ))
+/** Writes to a volume until one follower has fallen behind on its full disk. */
+async function overfillFollower(cluster: SimulatedCluster) {
+  const client = await CLIENTS['a volume with a snapshot']!(cluster)
+  const partitionOn = (id: number) => blobPartitionOf(cluster.brokers.get(id), '__volume.x')!
+  const diskOf = (id: number) => cluster.hosts.get(id)!.disk
+  const freeOn = async (id: number) => (await diskOf(id).space('/')).availableBytes
+  const leaveFree = async (id: number, bytes: number) => {
+    diskOf(id).quotaBytes = (await diskOf(id).space('/')).totalBytes - (await freeOn(id)) + bytes
+  }
+  const leader = partitionOn(1).replica.leaderId
+  const full = leader === 3 ? 2 : 3
+  const other = 6 - leader - full
+  const inSync = () => partitionOn(partitionOn(1).replica.leaderId)?.replica.inSync.length
+  await leaveFree(full, 12 << 20)
+  const numbers: number[] = []
+  const write = () => client.write(numbers.push(numbers.length) - 1).then(() => cluster.pause(10))
+  while (partitionOn(full).log.isWritable) await write()
+  await write()
+  await write()
+  const { id } = partitionOn(full).replica
+  await cluster.pause(35_000)
+  expect([partitionOn(full).replica.id, inSync()]).toEqual([id, 2])
+  const { sizeBytes } = partitionOn(full).log
+  const expectRecovery = async () => {
+    await cluster.until(() => partitionOn(full)?.log.sizeBytes < sizeBytes && inSync() === 3, 120_000)
+    await cluster.pause(2_000)
+    const recordsOn = (nodeId: number) => recordsOf(cluster.brokers.get(nodeId)!, '__volume.x')
+    const [copy, original] = await Promise.all([recordsOn(full), recordsOn(leader)])
+    expect(copy).toEqual(original)
+  }
+  return { client, numbers, leader, full, other, partitionOn, diskOf, freeOn, leaveFree, expectRecovery }
+}
+
+test('deleting every third part frees a follower that has fallen behind, despite a restart and a full peer', () =>
+  playExports(async ({ cluster }) => {
+    const { client, numbers, full, other, freeOn, leaveFree, expectRecovery } =
+      await overfillFollower(cluster)
+    await leaveFree(full, 350 << 10)
+    await leaveFree(other, 4 << 20)
+    cluster.hosts.get(full)!.kill()
+    await cluster.start(full)
+    await cluster.pause(12_000)
+    expect(await freeOn(full)).toBeGreaterThan(250 << 10)
+    await client.remove(numbers.filter(number => number % 3 === 0))
+    await expectRecovery()
+    expect(await freeOn(full)).toBeGreaterThan(2 << 20)
+  }, THREE_BROKERS))
+
+test('a full follower is copied again as soon as the rest of the log fits', () =>
+  playExports(async ({ cluster }) => {
+    const { client, expectRecovery } = await overfillFollower(cluster)
+    await client.remove([0, 20, 40, 60, 80])
+    await expectRecovery()
+  }, THREE_BROKERS))
+
+test('a full follower is not deleted while it has the last good copy of a record', () =>
+  playExports(async ({ cluster }) => {
+    const { client, numbers, leader, other, partitionOn, diskOf, expectRecovery } =
+      await overfillFollower(cluster)
+    await client.remove(numbers.slice(60))
+    const logs = [leader, other].map(id => ({ disk: diskOf(id), log: partitionOn(id).log }))
+    await cluster.until(() => logs.every(({ log }) => log.sizeBytes < 8 << 20), 60_000)
+    for (const { disk, log } of logs) disk.flip(log.segments[0]!.path, 100_000)
+    await expectRecovery()
+  }, THREE_BROKERS))

@@ -132,6 +132,11 @@ export class BlobClient implements BlobLog<BlobMachine> {
     return this.#retry(() => this.#askLeader({ type: 'free' }))
   }
 
+  /** Calls `RefillSource.prepare` on the leader. */
+  prepareRefill(bytesMax: number): Promise<boolean> {
+    return this.#retry(() => this.#askLeader({ type: 'refill', bytesMax }))
+  }
+
   async delete(): Promise<void> {
     const { cluster } = this.#context
     // A broker that is alone serves no requests of brokers, not even its own.

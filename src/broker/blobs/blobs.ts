@@ -27,6 +27,7 @@ import { nodesOf } from '../../cluster/metadata/metadata.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { PartitionReplicatedLog } from '../../cluster/partitions/partition-replicated-log.ts'
 import type { ReplicatedLog } from '../../cluster/partitions/replicated-log.ts'
+import { isMajority } from '../../cluster/raft/voters.ts'
 import { nodeOf } from '../../cluster/replica/replica-id.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { BrokerContext } from '../context.ts'
@@ -35,6 +36,7 @@ import { BlobClient, type BlobRoutes } from './blob-client.ts'
 import { BlobEngines } from './blob-engines.ts'
 import { FullFollower } from './full-follower.ts'
 import { type BlobOwner, HostedReplica } from './hosted-replica.ts'
+import { RefillSource } from './refill-source.ts'
 
 /** The memory for batches that is kept for reuse. */
 const POOL_BYTES = 8 << 20
@@ -97,7 +99,8 @@ export class Blobs {
       throw error
     })
     const client = this.#clientOf({ name, topicId }, machine)
-    const follower = new FullFollower(this.#context, partition, () => client.usage())
+    const follower = new FullFollower(this.#context, partition, bytesMax => client.prepareRefill(bytesMax))
+    const source = new RefillSource(this.#context, partition, replica)
     const unsubscribe = space.onFull.subscribe(root => void (root === partition.log.root && follower.check()))
     const onClose = () => {
       unsubscribe()
@@ -106,7 +109,17 @@ export class Blobs {
     }
     // A disk that does not tell its size counts as 1 PiB, because JSON has no infinity.
     const freeBytes = () => (room.findRefusal() ? 0 : Math.min(2 ** 50, room.freeBytes()))
-    const hosted = new HostedReplica({ replica, partition, client, owner, clock, logger, freeBytes, onClose })
+    const hosted = new HostedReplica({
+      replica,
+      partition,
+      client,
+      owner,
+      clock,
+      logger,
+      freeBytes,
+      source,
+      onClose,
+    })
     this.#hosted.set(topicId, hosted)
     return hosted
   }
@@ -155,6 +168,12 @@ export class Blobs {
         const image = cluster.metadata.findTopicById(partition.topicId)?.partitions[partition.index]
         return image !== undefined && nodesOf(image).some(nodeId => this.#isFullPeer(nodeId))
       },
+      isAmongFullest: () => {
+        const { availableBytes = Infinity } = space.find(partition.log.root) ?? {}
+        const hasMore = (nodeId: number) =>
+          nodeId !== cluster.nodeId && (this.#loadOfPeer(nodeId)?.freeBytes ?? Infinity) > availableBytes
+        return isMajority(partition.replica.voters, id => hasMore(nodeOf(id)))
+      },
       freeBytes: () => {
         const {
           availableBytes = Infinity,
@@ -163,6 +182,7 @@ export class Blobs {
         } = space.find(partition.log.root) ?? {}
         return isRefusing ? 0 : Math.max(0, availableBytes - reserveBytes)
       },
+      spareBytes: () => space.spareBytesOf(partition.log.root),
       findRefusal: () => space.refusalOf(partition.log.root) ?? this.#findFullFollowers(partition),
       noteWritten: bytes => space.wrote(partition.log.root, bytes),
     }
@@ -188,9 +208,13 @@ export class Blobs {
   }
 
   #isFullPeer(nodeId: number): boolean {
-    const { cluster, space } = this.#context
-    const load = nodeId === cluster.nodeId ? undefined : cluster.quorum?.gossip.loadOf(nodeId)
-    return load ? load.freeBytes < space.reserveOf(load.totalBytes) : false
+    const load = this.#loadOfPeer(nodeId)
+    return load ? load.freeBytes < this.#context.space.reserveOf(load.totalBytes) : false
+  }
+
+  #loadOfPeer(nodeId: number) {
+    const { cluster } = this.#context
+    return nodeId === cluster.nodeId ? undefined : cluster.quorum?.gossip.loadOf(nodeId)
   }
 
   async #serve(topicId: string, request: BlobRequest, input: unknown): Promise<unknown> {

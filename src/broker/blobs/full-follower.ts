@@ -6,25 +6,28 @@
  *
  * Invariants:
  * - The replica is given up only while a majority of the voters is in sync without it, and has no damage.
+ *   The leader reads its log to be sure (`RefillSource`).
  * - Each replacement frees space, so a disk that is simply too small does not cause one after another.
  */
-import type { BlobUsage } from '../../blob-log/blob-log.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { BrokerContext } from '../context.ts'
 
 /** The time without progress in which the follower's own cleaner may still make room. */
 const STUCK_MS = 20_000
 /** A smaller gain is not worth a copy of the whole log. */
-const GAIN_SHARE = 1 / 16
+const GAIN_SHARE = 1 / 256
 
 export class FullFollower {
   readonly #context: BrokerContext
   readonly #partition: Partition
-  readonly #askLeader: () => Promise<BlobUsage>
+  readonly #askLeader: (bytesMax: number) => Promise<boolean>
   #progress = { offset: -1, atMs: 0 }
-  #leaderBytes = Infinity
 
-  constructor(context: BrokerContext, partition: Partition, askLeader: () => Promise<BlobUsage>) {
+  constructor(
+    context: BrokerContext,
+    partition: Partition,
+    askLeader: (bytesMax: number) => Promise<boolean>,
+  ) {
     this.#context = context
     this.#partition = partition
     this.#askLeader = askLeader
@@ -37,10 +40,8 @@ export class FullFollower {
     if (log.durableEnd !== this.#progress.offset)
       this.#progress = { offset: log.durableEnd, atMs: clock.mono() }
     if (clock.mono() - this.#progress.atMs < STUCK_MS || !this.#isSpare()) return
-    const { logBytes } = await this.#askLeader().catch(() => ({ logBytes: Infinity }))
-    const isShrinking = logBytes < this.#leaderBytes
-    this.#leaderBytes = logBytes
-    if (isShrinking || logBytes >= log.sizeBytes * (1 - GAIN_SHARE) || !this.#isSpare()) return
+    const isReady = await this.#askLeader(log.sizeBytes * (1 - GAIN_SHARE)).catch(() => false)
+    if (!isReady || !this.#isSpare()) return
     cluster.lostReplicas?.replaceDamaged(this.#partition, { keepsFolder: false })
     logger.limited(
       `refill ${log.folder}`,

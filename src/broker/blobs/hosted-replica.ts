@@ -13,6 +13,7 @@ import { type Job, keepRunning } from '../../blob-log/upkeep.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { StateMachine } from '../internal-topics/internal-topic.ts'
+import type { RefillSource } from './refill-source.ts'
 
 /** The view of another broker ends after this time without a query, because that broker may have died. */
 export const READER_IDLE_MS = 600_000
@@ -33,6 +34,7 @@ export interface HostedReplicaOptions {
   readonly clock: Clock
   readonly logger: Logger
   readonly freeBytes: () => number
+  readonly source: RefillSource
   readonly onClose: () => Promise<void>
 }
 
@@ -88,6 +90,8 @@ export class HostedReplica implements StateMachine {
         return replica.usage
       case 'free':
         return this.#options.freeBytes()
+      case 'refill':
+        return this.#options.source.prepare(request.bytesMax)
       case 'open':
         return void this.#keep(request.reader, await replica.openReader())
       case 'close':
