@@ -189,6 +189,22 @@ test('a suspect gets a member to itself, and the other members go on', () =>
     expect(await b.fetch()).toBe('1:1')
   }))
 
+test('after a long suspect, other records come before the next one', () =>
+  QueueScene.play({ group: { 'share.delivery.count.limit': 2 } }, async scene => {
+    const [dead, a] = [await scene.worker('dead'), await scene.worker('a')]
+    await scene.produce(9)
+    await dead.fetch(2)
+    dead.connection.close()
+    await scene.cluster.pause(100)
+    const order = []
+    for (const jobMs of [5_000, 3_000, 3_000, 0]) {
+      order.push(await a.fetch(1))
+      await scene.cluster.pause(jobMs)
+      await a.send('accept', Number.parseInt(order.at(-1)!, 10))
+    }
+    expect(order).toEqual(['0#2', '2', '3', '1#2'])
+  }))
+
 test('while a suspect waits, one busy member is drained for a time', () =>
   QueueScene.play({ group: { 'share.delivery.count.limit': 2 } }, async scene => {
     const [dead, a, b] = [await scene.worker('dead'), await scene.worker('a'), await scene.worker('b')]

@@ -134,15 +134,22 @@ export class Acquisition {
   #choose(partitions: SessionPartition[]): SessionPartition[] {
     const session = this.#session
     const { fetchesElsewhere } = this.#request
-    const oldest = this.#findOldestSuspect(partitions)
-    const { queue } = oldest ?? {}
-    if (!queue) partitions.find(one => one.queue)?.queue?.group.drain.release(session.memberId)
+    const { memberId, suspectTurn, holdsSuspect } = session
     const now = this.#context.broker.clock.mono()
-    const isDrained = queue?.group.drain.claim(session.memberId, queue.suspectsSince, now) ?? false
+    if (!holdsSuspect) suspectTurn.endIfLong(now)
+    const othersFirst = now < suspectTurn.nextAt && partitions.some(({ queue }) => queue?.hasRecords)
+    const oldest = othersFirst ? undefined : this.#findOldestSuspect(partitions)
+    const queue = oldest?.queue
+    if (!queue) partitions.find(one => one.queue)?.queue?.group.drain.release(memberId)
+    const isDrained = !!queue?.group.drain.claim(
+      memberId,
+      Math.max(queue.suspectsSince, suspectTurn.nextAt),
+      now,
+    )
     this.hasSuspect = oldest !== undefined && !session.holdsRecords
     this.mustDrain = isDrained && fetchesElsewhere
     this.#takesSuspect = this.hasSuspect && !fetchesElsewhere
-    this.#isHeldBack = !this.#takesSuspect && (isDrained || session.holdsSuspect)
+    this.#isHeldBack = !this.#takesSuspect && (isDrained || holdsSuspect)
     if (this.#isHeldBack) return []
     return this.#takesSuspect ? [oldest!] : partitions
   }
@@ -294,7 +301,8 @@ export class Acquisition {
     this.#isFull = this.throttleTimeMs > 0 || selection.isIsolated
     if (this.throttleTimeMs > 0) return false
     queue.change((core, now) => core.lock(selection, this.#session.memberId, now))
-    this.#session.suspectQueue = this.#takesSuspect && selection.isIsolated ? queue : undefined
+    this.#session.suspectQueue = this.#takesSuspect ? queue : undefined
+    this.#session.suspectTurn.noteLock(this.#takesSuspect, broker.clock.mono())
     queue.bytesPerRecord = bytes / batches.reduce((sum, { first, last }) => sum + last - first + 1, 0)
     queue.partition.traffic.fetchRequests++
     queue.partition.traffic.bytesOut += bytes

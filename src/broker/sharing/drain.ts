@@ -11,6 +11,8 @@
  */
 const FIRST_AFTER_MS = 4_000
 const TIME_SHARE = 1 / 4
+/** Short suspects run in a row for this long, because each turn may need a drain. */
+const TURN_MS = 4_000
 
 export class Drain {
   #memberId = ''
@@ -29,5 +31,23 @@ export class Drain {
   /** Called for a member whose queues have no suspects. Those of another member may still have some. */
   release(memberId: string): void {
     if (memberId === this.#memberId) this.#until = Number.NEGATIVE_INFINITY
+  }
+}
+
+/** Divides the time of one member: after a long row of suspects, other records come first for as long. */
+export class SuspectTurn {
+  /** The time from which suspects come first again. */
+  nextAt = Number.NEGATIVE_INFINITY
+  #since = Infinity
+
+  noteLock(isSuspect: boolean, now: number): void {
+    this.#since = isSuspect ? Math.min(this.#since, now) : Infinity
+  }
+
+  /** Called while the member holds no suspect. */
+  endIfLong(now: number): void {
+    if (now - this.#since < TURN_MS) return
+    this.nextAt = now + (now - this.#since)
+    this.#since = Infinity
   }
 }

@@ -9,6 +9,7 @@ import type { HostProcess } from '../../base/host-process.ts'
 import { type Owner, OwnerQuota } from '../../base/owner-quota.ts'
 import { KafkaError, LimitError } from '../../protocol/errors.ts'
 import { ownerOf } from '../../security/authorizer.ts'
+import { SuspectTurn } from './drain.ts'
 import type { Queue } from './queue.ts'
 
 export const OPEN_EPOCH = 0
@@ -51,6 +52,7 @@ export class ShareSession {
   formerQueues = new Map<string, Queue>()
   /** The queue from which the member has got a suspect, and no record since. */
   suspectQueue: Queue | undefined
+  readonly suspectTurn = new SuspectTurn()
   nextEpoch = 1
   isOver = false
   /** Set while a fetch waits. Ends the wait. */
