@@ -1,6 +1,7 @@
 /**
  * Describes the topics of one kind of blob logs. Every start loads this file, and no other of this folder.
  */
+import { growsLikeTopics } from '../internal-topics/broker-topics.ts'
 import type { InternalTopic } from '../internal-topics/internal-topic.ts'
 
 export function blobTopicOf(
@@ -15,6 +16,7 @@ export function blobTopicOf(
     clients: 'administrators',
     // Each replica applies a record soon after it was written. Uploads must not evict what consumers need.
     tailBytesMax: 16 << 20,
+    growsWithVoters: growsLikeTopics,
     create: (config, _hosts, brokers) => ({
       partitions: 1,
       replicationFactor: Math.min(3, brokers),

@@ -15,7 +15,6 @@ export const offsetsTopic: InternalTopic = {
   placement: 'some brokers',
   clients: 'as in Kafka',
   hasOwnCounters: true,
-  growsWithVoters: config => mayGrow(config, 'offsets.topic.replication.factor'),
   create: (config, hosts) => ({
     partitions: config.value('offsets.topic.num.partitions'),
     replicationFactor: factorOf(config, 'offsets.topic.replication.factor', hosts),
@@ -54,7 +53,7 @@ export const shareStateTopic: InternalTopic = {
   placement: 'some brokers',
   clients: 'as in Kafka',
   hasOwnCounters: true,
-  growsWithVoters: config => !config.isGiven(SHARE_FACTOR) && offsetsTopic.growsWithVoters!(config),
+  growsWithVoters: config => !config.isGiven(SHARE_FACTOR) && growsLikeOffsets(config),
   create: (config, hosts) => ({
     partitions: config.value('share.coordinator.state.topic.num.partitions'),
     replicationFactor: config.isGiven(SHARE_FACTOR)
@@ -99,6 +98,7 @@ export const kvRegionsTopic: InternalTopic = {
   featureLevel: FeatureLevel.REGIONS,
   hasOwnCounters: true,
   tailBytesMax: 4 << 20,
+  growsWithVoters: growsLikeTopics,
   create: (config, hosts, brokers) => ({
     ...kvTopic.create!(config, hosts, brokers),
     replicationFactor: Math.min(REGION_REPLICAS, brokers),
@@ -125,7 +125,22 @@ function factorOf(config: Config, setting: FactorSetting, hosts: number): number
     : Math.max(config.value(setting), Math.min(3, hosts))
 }
 
+/** The rule for logs that are small, and that a whole service needs. */
+export function growsLikeOffsets(config: Config): boolean {
+  const setting = 'offsets.topic.replication.factor'
+  return config.value(setting) >= 5 || mayGrow(config, setting)
+}
+
+/**
+ * The rule for logs that can fill disks. A large cluster has five voters by itself, which is no reason to
+ * store two more copies. So the settings must ask for five.
+ */
+export function growsLikeTopics(config: Config): boolean {
+  const setting = 'default.replication.factor'
+  return config.value(setting) >= 5 || (mayGrow(config, setting) && (config.quorum?.servers.length ?? 0) >= 5)
+}
+
 /** Returns whether nobody has asked for a replication factor. The workers of one machine ask for one copy. */
-function mayGrow(config: Config, setting: FactorSetting): boolean {
+function mayGrow(config: Config, setting: FactorSetting | 'default.replication.factor'): boolean {
   return !config.isChosen(setting) && !(config.isGiven(setting) && config.value(setting) === 1)
 }

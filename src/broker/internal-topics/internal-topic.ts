@@ -53,7 +53,10 @@ export interface InternalTopic<Machine extends StateMachine = StateMachine> {
    * Without this, the name is only reserved.
    */
   create?(config: Config, hosts: number, brokers: number): TopicShape
-  /** Returns whether the topic gets five replicas when five nodes vote, whatever it was created with. */
+  /**
+   * Returns whether the topic gets five replicas when five nodes vote, whatever it was created with. Only
+   * those of `mayGrowWithVoters` are asked. The default is `growsLikeOffsets`.
+   */
   growsWithVoters?(config: Config): boolean
   /**
    * Opens the state machine of a partition, on each broker that has a replica. Without this, a part of the

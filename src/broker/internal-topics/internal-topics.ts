@@ -181,7 +181,7 @@ export class InternalTopics {
       replicationFactor:
         topic.placement === 'every broker'
           ? cluster.assignments.everywhereFactor
-          : (cluster.assignments.leastFactors.get(topic.name) ?? replicationFactor),
+          : Math.max(cluster.assignments.leastFactors.get(topic.name) ?? -1, replicationFactor),
       configs: Object.entries(configsOf(topic, config)).map(([name, value]) => ({
         name,
         value: String(value),

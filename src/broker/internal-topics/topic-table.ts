@@ -3,8 +3,9 @@ import { assert } from '../../base/assert.ts'
 import type { ClusterOptions } from '../../cluster/cluster-options.ts'
 import { reservedNameOf } from '../../cluster/controller/level-change.ts'
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
+import { mayGrowWithVoters, SCHEMAS_TOPIC } from '../../protocol/internal/topic-names.ts'
 import type { Config } from '../settings/load.ts'
-import { BROKER_TOPICS } from './broker-topics.ts'
+import { BROKER_TOPICS, growsLikeOffsets } from './broker-topics.ts'
 import type { InternalTopic } from './internal-topic.ts'
 
 const KEEP_ALL = { 'retention.ms': -1, 'retention.bytes': -1, 'cleanup.policy': 'delete' }
@@ -42,7 +43,9 @@ export function clusterTopicsOf(
   const topics = [...table.values()]
   return {
     everywhereTopics: topics.filter(({ placement }) => placement === 'every broker').map(({ name }) => name),
-    growingTopics: topics.filter(topic => topic.growsWithVoters?.(config)).map(({ name }) => name),
+    growingTopics: [...table.keys(), SCHEMAS_TOPIC].filter(
+      name => mayGrowWithVoters(name) && (table.get(name)?.growsWithVoters ?? growsLikeOffsets)(config),
+    ),
     reservedTopics: new Map(topics.map(topic => [topic.name, levelOf(topic)])),
   }
 }

@@ -353,3 +353,14 @@ test('a topic grows to its least factor without the delay, even if the first pla
   await world.run(10_000)
   expect(world.countsOf('growing')).toEqual([12, 12, 12, 12, 12])
 })
+
+test('a topic stops growing when its new replica fills a disk, and does not begin again', async () => {
+  const world = new World(5).create('growing', [[1, 2, 3]])
+  for (let second = 0; second < 5; second++) await world.clock.advance(1_000)
+  expect(world.moving).toHaveLength(1)
+  world.disks.set(5, 0.95)
+  await world.clock.advance(2_000)
+  world.disks.set(5, 0.1)
+  await world.run(20_000)
+  expect(world.countsOf('growing')).toEqual([1, 1, 1, 1, 0])
+})

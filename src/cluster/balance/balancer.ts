@@ -20,6 +20,7 @@ import type { Clock, Timer } from '../../base/clock.ts'
 import { Ring } from '../../base/collections/ring.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Placement } from '../controller/controller.ts'
+import { reservedNameOf } from '../controller/level-change.ts'
 import { differenceOf, reassign } from '../controller/reassignment.ts'
 import { canAnyServe } from '../membership/cluster-store.ts'
 import { FeatureLevel } from '../metadata/feature-level.ts'
@@ -53,7 +54,7 @@ export interface BalancerOptions {
   isController: () => boolean
   /** Returns whether a topic follows the brokers by itself. */
   isEverywhere: (topic: string) => boolean
-  /** Returns the numbers of replicas that some topics need at least. */
+  /** Returns the numbers of replicas that some topics need at least, by their reserved names. */
   leastFactors: () => ReadonlyMap<string, number>
   placement: () => Placement
   /** Returns whether any broker reaches another one. `placement` says whether this one does. */
@@ -272,9 +273,14 @@ export class Balancer {
   /** Returns those of `leastFactors` that have too few replicas. */
   #findShortTopics(): [topic: string, factor: number][] {
     const { metadata, leastFactors } = this.#options
-    return [...leastFactors()].filter(([name, factor]) =>
-      metadata.findTopic(name)?.partitions.some(image => goalOf(image).length < factor),
-    )
+    const factors = leastFactors()
+    const short: [string, number][] = []
+    for (const { name, partitions } of factors.size > 0 ? metadata.topics : []) {
+      const factor = factors.get(reservedNameOf(name, factors))
+      if (factor && partitions.some(one => one.placedBy !== PlacedBy.PERSON && goalOf(one).length < factor))
+        short.push([name, factor])
+    }
+    return short
   }
 
   *#topics(): Generator<TopicImage> {
@@ -377,7 +383,8 @@ export class Balancer {
     this.counters.moves++
     const full = sourcesOf({ from, to }, seen).find(isFull)
     const isRoomier = (id: number) => diskLevelOf(seen.get(id) ?? {}) < diskLevelOf(full!)
-    if (full && copiesOf({ from, to }).some(isRoomier)) {
+    const endsGrowth = move.reason === 'retreat' && to.length < from.length
+    if (endsGrowth || (full && copiesOf({ from, to }).some(isRoomier))) {
       this.#resting.delete(`${topic}-${partition}`)
       this.#resting.set(`${topic}-${partition}`, this.#options.clock.mono())
     }

@@ -11,7 +11,7 @@
  * If several brokers are away, and they are over a fifth of the cluster, none counts as away for a long time.
  * They probably share a cause that somebody can mend, and their replicas could fill the remaining disks.
  */
-import { isOfCoordinators } from '../../protocol/internal/topic-names.ts'
+import { mayGrowWithVoters } from '../../protocol/internal/topic-names.ts'
 import type { PlaceableBroker } from '../controller/placement.ts'
 import { goalOf, isReassigning, type TopicImage } from '../metadata/metadata.ts'
 import { type PartitionImage, PlacedBy } from '../metadata/metadata-records.ts'
@@ -73,35 +73,44 @@ export function* placesOf(
   isResting: (topic: string, partition: number) => boolean,
 ): Generator<PlacedPartition> {
   for (const { name: topic, partitions } of topics) {
-    const usual = Math.max(repairsFactor ? usualFactorOf(partitions) : 0, leastFactors.get(topic) ?? 0)
+    const usual = repairsFactor ? usualFactorOf(partitions) : 0
     for (const [partition, image] of partitions.entries()) {
       const replicas = goalOf(image)
       const isByPerson = image.placedBy === PlacedBy.PERSON
-      const factor = Math.max(isByPerson ? 0 : usual, replicas.length)
-      yield { topic, partition, replicas, factor, isPinned: isByPerson || isResting(topic, partition) }
+      const isPinned = isByPerson || isResting(topic, partition)
+      const least = isPinned ? 0 : (leastFactors.get(topic) ?? 0)
+      const factor = Math.max(isByPerson ? 0 : usual, least, replicas.length)
+      yield { topic, partition, replicas, factor, isPinned }
     }
   }
 }
 
 /**
  * Returns how many of its replicas a partition must keep when brokers are drained. The topics of the
- * coordinators grow to five with the cluster, so they must also shrink with it.
+ * coordinators and services grow to five with the cluster, so they must also shrink with it.
  */
 export function replicasToKeep(topic: string, replicas: number): number {
-  return isOfCoordinators(topic) ? Math.min(3, replicas) : replicas
+  return mayGrowWithVoters(topic) ? Math.min(3, replicas) : replicas
 }
 
 /**
  * Returns the brokers on which a move should end instead, if a new replica is not worth waiting for: its
  * broker has been away for a long time, or is running out of space. An old replica then stays in its place.
+ * Nor is a fourth or fifth replica worth a full disk.
  */
 export function retreatOf(
-  { voters, learners, wanted }: PartitionImage,
+  { voters, learners, wanted, previous }: PartitionImage,
   seen: ReadonlyMap<number, SeenBroker>,
   rebuildMs: number,
 ): number[] | undefined {
   const old = seen.get(voters.find(({ nodeId }) => !wanted.includes(nodeId))?.nodeId ?? -1)
-  if (!old) return undefined
+  if (!old) {
+    const filling = learners.find(({ nodeId }) => isCritical(seen.get(nodeId) ?? {}))
+    const isExtra = filling && previous.length >= 3 && wanted.length > previous.length
+    return isExtra && !previous.includes(filling.nodeId)
+      ? wanted.filter(id => id !== filling.nodeId)
+      : undefined
+  }
   const isOptional = old.isAlive && !old.isDrained && !isCritical(old)
   const hopeless = learners.find(({ nodeId }) => {
     const target = seen.get(nodeId)

@@ -10,6 +10,7 @@ import { KafkaError } from '../../protocol/errors.ts'
 import { Balancer } from '../balance/balancer.ts'
 import type { BalanceSettings } from '../balance/goal.ts'
 import type { NewTopic, Placement } from '../controller/controller.ts'
+import { reservedNameOf } from '../controller/level-change.ts'
 import { MemberChanges } from '../membership/member-changes.ts'
 import { MetadataVoters } from '../membership/metadata-voters.ts'
 import type { Quorum } from '../membership/quorum.ts'
@@ -137,7 +138,7 @@ export class Assignments {
 
   /**
    * The numbers of replicas that some topics need at least. Five voters that survive two failures are of
-   * little use if groups and transactions do not.
+   * little use if groups, transactions and services do not.
    */
   get leastFactors(): ReadonlyMap<string, number> {
     const { growingTopics, placement } = this.#options
@@ -190,9 +191,11 @@ export class Assignments {
       this.balancer?.postpone()
       const place = { ...this.#options.placement(), ...rules }
       const changes: MetadataChange[] = []
+      const { leastFactors } = this
       const result = moves.map(move => {
         try {
-          changes.push(...this.#controller.reassign(move, place))
+          const leastFactor = leastFactors.get(reservedNameOf(move.topic, leastFactors))
+          changes.push(...this.#controller.reassign(move, place, leastFactor))
           return undefined
         } catch (error) {
           return error

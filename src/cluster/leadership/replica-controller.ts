@@ -19,7 +19,7 @@ import {
   REMOVED_BROKERS,
   type TopicImage,
 } from '../metadata/metadata.ts'
-import type { MetadataChange, ReplicaImage } from '../metadata/metadata-records.ts'
+import { type MetadataChange, PlacedBy, type ReplicaImage } from '../metadata/metadata-records.ts'
 import { FORCED_STEP } from '../raft/voters.ts'
 import type { ReadyPartition } from './reassignments.ts'
 
@@ -59,11 +59,12 @@ export class ReplicaController {
 
   /**
    * Returns the change that begins to move a partition. If `nodes` is null, the partition returns to the
-   * brokers that had it before.
+   * brokers that had it before. `leastFactor` is the number of replicas to which the balancer lets it grow.
    */
   reassign(
     { topic: name, partitionIndex, nodes }: Move,
     { allowsOtherFactor, isByPerson, ...place }: Placement & MoveRules,
+    leastFactor = 0,
   ): MetadataChange[] {
     const topic = this.#metadata.findTopic(name)
     if (!topic) throw new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', `Unable to find a topic named ${name}.`)
@@ -92,7 +93,10 @@ export class ReplicaController {
         `The replication factor is changed from ${factor} to ${wanted.length}`,
       )
     const isPresent = wanted.join() === goal.join()
-    const placed = { ...image, placedBy: placerOf(this.#metadata, isByPerson) }
+    // Somebody has asked for fewer replicas, and the balancer must not add them again.
+    const isLowered =
+      wanted.length < leastFactor && (wanted.length < goal.length || image.placedBy === PlacedBy.PERSON)
+    const placed = { ...image, placedBy: placerOf(this.#metadata, isByPerson || isLowered) }
     if (isPresent && placed.placedBy === image.placedBy) return []
     this.#metadata.requireLevel(FeatureLevel.VOTER_CHANGES)
     const value = isPresent ? placed : reassign(placed, wanted, nodeId => place.directoryOn(nodeId))

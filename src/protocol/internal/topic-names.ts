@@ -15,9 +15,12 @@ export const SCHEMAS_TOPIC = '_schemas'
  */
 export const SCHEMAS_TOPIC_CONFIGS = { 'cleanup.policy': 'compact', 'max.message.bytes': String(8 << 20) }
 
-/** Returns whether a topic has the logs of coordinators. */
-export function isOfCoordinators(topic: string): boolean {
-  return topic === GROUP_TOPIC || topic === TRANSACTION_TOPIC || topic === SHARE_STATE_TOPIC
+/** Returns whether the cluster may give a topic five replicas by itself; see `growsWithVoters`. */
+export function mayGrowWithVoters(topic: string): boolean {
+  return (
+    [GROUP_TOPIC, TRANSACTION_TOPIC, SHARE_STATE_TOPIC, SCHEMAS_TOPIC].includes(topic) ||
+    /^__(push_state|kv_regions|(bucket|volume|files)\..*)$/.test(topic)
+  )
 }
 
 /** The names of all internal topics begin with two underscores, except that of the schema registry. */

@@ -14,6 +14,7 @@ import { inOrder, keyOf, type TopicPartition } from '../../../client/topic-parti
 import { replicasToKeep } from '../../../cluster/balance/goal.ts'
 import type { Broker, PlacedPartition } from '../../../cluster/balance/layout.ts'
 import { copiesOf, type Move, PLANNER_CLIENT_ID, planAtOnce } from '../../../cluster/balance/plan.ts'
+import { mayGrowWithVoters } from '../../../protocol/internal/topic-names.ts'
 import { ElectionType } from '../../../protocol/messages/elect-leaders.ts'
 import { isOnEveryBroker } from '../../../services/catalogue.ts'
 import { changeDrained, locate, readDrained } from '../../balance/brokers.ts'
@@ -71,7 +72,12 @@ export function registerBalance(cluster: Command, terminal: Terminal): void {
     )
 }
 
-async function balance(client: KafkaClient, terminal: Terminal, options: BalanceOptions): Promise<void> {
+/** Runs `cluster balance`. The client's id must be `PLANNER_CLIENT_ID`. */
+export async function balance(
+  client: KafkaClient,
+  terminal: Terminal,
+  options: BalanceOptions,
+): Promise<void> {
   const factor = options.replicas === undefined ? undefined : parseCount(options.replicas, '--replicas')
   const without = options.without === undefined ? [] : parseList(options.without, '--without')
   const topics =
@@ -84,9 +90,12 @@ async function balance(client: KafkaClient, terminal: Terminal, options: Balance
       `drained brokers get no partitions, until you run loggerhead cluster drain --cancel ${drained}`,
     )
   requireEnough(partitions, brokers, factor)
-  const wanted = partitions.map(one => ({ ...one, factor }))
-  const moves = planAtOnce(wanted, { brokers })
   const isWhole = options.topic.length === 0
+  // The usual `--replicas 3` must not undo what five voters were added for.
+  const keepsFive = ({ topic, replicas }: PlacedPartition) =>
+    isWhole && factor === 3 && replicas.length === 5 && mayGrowWithVoters(topic) && brokers.length >= 5
+  const wanted = partitions.map(one => ({ ...one, factor: keepsFive(one) ? undefined : factor }))
+  const moves = planAtOnce(wanted, { brokers })
   const isDone = await followPlan(client, terminal, options, {
     partitions,
     moves,
