@@ -7,6 +7,7 @@ import { describe, expect, test } from 'vitest'
 import { changeDrained } from '../../src/cli/balance/brokers.ts'
 import { readHealth } from '../../src/cli/cluster-health.ts'
 import { alterConfigs } from '../../src/client/admin/configs.ts'
+import { reassignPartitions } from '../../src/client/admin/reassignments.ts'
 import { commitOffsets, fetchCommitted } from '../../src/client/group-offsets.ts'
 import { Producer } from '../../src/client/producer.ts'
 import { deleteTopics } from '../../src/client/topics.ts'
@@ -260,19 +261,37 @@ describe('a broker without the store of the cluster', () => {
     }),
   )
 
-  test('gets no partition from the balancer whose history nobody could then read', () =>
+  test('gets no partition from the balancer or an operator whose history nobody could then read', () =>
     playTiered(async scene => {
       const { cluster } = scene
       await cluster.createTopic('lone', [[1]])
       await scene.alter('lone', TIERED)
       await scene.upload('lone', 'old')
       for (const nodeId of [2, 3]) await restart(cluster, nodeId, OTHER)
+      await cluster.client.refresh([])
+      const [move] = await reassignPartitions(cluster.client, [{ topic: 'lone', partition: 0, nodes: [2] }])
+      expect(move!.error?.message).toContain('could not be read on broker 2')
       await changeDrained(cluster.client, 'append', [1])
       await cluster.pause(5_000)
       expect(cluster.leadersOf('lone', 1)).toEqual([1])
       for (const nodeId of [2, 3]) await restart(cluster, nodeId)
       await cluster.until(() => cluster.leadersOf('lone', 1)[0]! > 1)
     }))
+
+  test.for([OTHER, NONE])('skips and deletes nothing if all others lack it too: %j', settings =>
+    playTiered(async scene => {
+      const { cluster } = scene
+      for (const nodeId of cluster.nodes) await restart(cluster, nodeId, settings)
+      await scene.produce('t', ['new'])
+      await cluster.pause(7_000)
+      await expect(scene.consume('t')).rejects.toThrow()
+      expect(await scene.consume('t', 1)).toEqual(['new'])
+      expect((await readHealth(cluster.client)).warnings.join()).toContain('remote storage')
+      for (const nodeId of cluster.nodes) await restart(cluster, nodeId)
+      await cluster.pause(2_000)
+      expect(await scene.consume('t')).toEqual(['old', 'new'])
+    }),
+  )
 
   test('keeps the records that only it has on its disk, until the last broker has moved to its store', () =>
     playTiered(async scene => {

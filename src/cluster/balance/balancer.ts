@@ -22,7 +22,7 @@ import type { Logger } from '../../base/logger.ts'
 import type { Placement } from '../controller/controller.ts'
 import { reservedNameOf } from '../controller/level-change.ts'
 import { differenceOf, reassign } from '../controller/reassignment.ts'
-import { canAnyServe } from '../membership/cluster-store.ts'
+import { losesStore } from '../membership/cluster-store.ts'
 import { FeatureLevel } from '../metadata/feature-level.ts'
 import { drainedOf, goalOf, isReassigning, type Metadata, type TopicImage } from '../metadata/metadata.ts'
 import { type MetadataChange, type PartitionImage, PlacedBy } from '../metadata/metadata-records.ts'
@@ -362,7 +362,7 @@ export class Balancer {
   #keepsStore({ topic, partition, from, to }: Move, seen: Seen): boolean {
     const { metadata, logger } = this.#options
     const alive = from.filter(id => seen.get(id)?.isAlive)
-    if (canAnyServe(metadata, topic, to) || !canAnyServe(metadata, topic, alive)) return true
+    if (!losesStore(metadata, topic, alive, to)) return true
     const text = `the balancer does not move ${topic}-${partition} to broker ${to.join(', ')}, where its history could not be read: give all brokers the remote store of the cluster`
     logger.limited('balancer store', { event: 'balancer-no-store', topic, partition }, text)
     return false

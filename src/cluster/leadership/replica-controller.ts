@@ -8,6 +8,7 @@ import { KafkaError } from '../../protocol/errors.ts'
 import type { Placement } from '../controller/controller.ts'
 import { placerOf, requireKnownNodes } from '../controller/placement.ts'
 import { abandonLost, nextStep, reassign, replaceLost } from '../controller/reassignment.ts'
+import { losesStore } from '../membership/cluster-store.ts'
 import { FeatureLevel } from '../metadata/feature-level.ts'
 import {
   drainedOf,
@@ -91,6 +92,12 @@ export class ReplicaController {
       throw new KafkaError(
         'INVALID_REPLICATION_FACTOR',
         `The replication factor is changed from ${factor} to ${wanted.length}`,
+      )
+    const alive = goal.filter(id => place.brokers.some(one => one.nodeId === id && one.isAlive))
+    if (nodes && losesStore(this.#metadata, name, alive, nodes))
+      throw new KafkaError(
+        'INVALID_REPLICA_ASSIGNMENT',
+        `The history of ${name} could not be read on broker ${nodes.join(', ')}. First give all brokers the remote store of the cluster; see loggerhead cluster health.`,
       )
     const isPresent = wanted.join() === goal.join()
     // Somebody has asked for fewer replicas, and the balancer must not add them again.

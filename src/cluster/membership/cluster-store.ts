@@ -11,6 +11,9 @@ import { ConfigResource, goalOf, type Metadata } from '../metadata/metadata.ts'
 import { type BrokerImage, hasRole, type MetadataChange, NodeRole } from '../metadata/metadata-records.ts'
 import { MOUNT_SOURCE } from '../metadata/tier-table.ts'
 
+export const LACKS_STORE =
+  'this node lacks the store of the cluster, so it leaves tiered partitions to other replicas, and takes no snapshots while it is the controller. Give it the remote.log.storage.system.enable, loggerhead.remote.url and loggerhead.remote.endpoint of the others'
+
 /** Returns some registrations, followed by the changes that mark the brokers which lack the store then. */
 export function withStoreMarks(metadata: Metadata, changes: readonly MetadataChange[]): MetadataChange[] {
   const next = new Map(metadata.registrations)
@@ -46,8 +49,18 @@ export function canServe(metadata: Metadata, { topicId, partition }: LogIdentity
   )
 }
 
+/** Returns whether the history of a partition can be read on the brokers `from`, but not on those `to`. */
+export function losesStore(
+  metadata: Metadata,
+  topic: string,
+  from: readonly number[],
+  to: readonly number[],
+): boolean {
+  return canAnyServe(metadata, topic, from) && !canAnyServe(metadata, topic, to)
+}
+
 /** Returns false if a topic needs the store, and none of some brokers has it. */
-export function canAnyServe(metadata: Metadata, topic: string, nodeIds: readonly number[]): boolean {
+function canAnyServe(metadata: Metadata, topic: string, nodeIds: readonly number[]): boolean {
   if (nodeIds.some(id => !metadata.findBroker(id)?.lacksStore)) return true
   const configs = metadata.configsOf(ConfigResource.TOPIC, topic)
   return configs.get('remote.storage.enable') !== 'true' || configs.has(MOUNT_SOURCE)
