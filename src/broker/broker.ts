@@ -73,7 +73,7 @@ import { Logins } from './logins/logins.ts'
 import { Users } from './logins/users.ts'
 import { registerBrokerMetrics } from './metrics/broker-metrics.ts'
 import { RebalanceTimes } from './metrics/group-metrics.ts'
-import { type HealthCheck, healthOf } from './metrics/health.ts'
+import { type HealthCheck, healthOf, reasonsOf } from './metrics/health.ts'
 import { loadMeter } from './metrics/load-meter.ts'
 import { LoopWatch } from './metrics/loop-watch.ts'
 import { OvertakenGroups } from './metrics/overtaken-groups.ts'
@@ -299,7 +299,9 @@ async function openBroker(start: Start, failed: Promise<Error>, close: () => Pro
     healthOf({ server, readiness, overtaken, disk: start.disk, ...context }).concat(
       ...[tiering, start.certificates, start.extensions].map(part => part?.health() ?? []),
     )
-  context.health = health
+  const insight = new Insight({ context, health, allowsFaults, server, engines, housekeeping })
+  context.health = () => reasonsOf(health())
+  context.problemsOf = nodeId => insight.problemsOf(nodeId)
   return {
     listeners: server.addresses,
     clusterId: context.cluster.clusterId,
@@ -310,7 +312,7 @@ async function openBroker(start: Start, failed: Promise<Error>, close: () => Pro
     logins: open.logins,
     tiering,
     allowsFaults,
-    insight: new Insight({ context, health, allowsFaults, server, engines, housekeeping }),
+    insight,
     metrics: () => metrics.text(),
     health,
     clientFor: (principal, options) => open.serviceClients.create(principal, options),
@@ -543,6 +545,7 @@ function contextOf(
     subscriptions: start.extensions?.subscriptions,
     losses: start.losses,
     health: () => [],
+    problemsOf: async nodeId => ({ nodeId, warnings: [], full: [], twins: [] }),
     remote: undefined,
     interceptor: undefined,
     consumerObserver: undefined,

@@ -17,6 +17,7 @@ import type { Tiers } from '../cluster/tier/tiers.ts'
 import type { GroupCoordinator } from '../coordinator/group-coordinator.ts'
 import type { TransactionCoordinator } from '../coordinator/transaction-coordinator.ts'
 import type { ApiVersion } from '../protocol/messages/api-versions.ts'
+import type { NodeProblems } from '../protocol/messages/describe-log-dirs.ts'
 import type { RequestBudget } from '../protocol/request-budget.ts'
 import type { AnyApi } from '../protocol/schema.ts'
 import type { AuditLog } from '../security/audit-log.ts'
@@ -114,8 +115,10 @@ export interface BrokerContext {
   /** Undefined in a broker without services. */
   readonly subscriptions: SubscriptionStates | undefined
   readonly losses: RecentLosses
-  /** Returns the checks of `/health/ready`. There are none until the broker has started. */
-  health: () => readonly { readonly name: string; readonly reason?: string }[]
+  /** Returns the health checks that have a reason. There are none until the broker has started. */
+  health: () => NodeProblems['warnings']
+  /** Asks another node what is wrong with it. Never rejects. */
+  problemsOf: (nodeId: number) => Promise<NodeProblems>
   /** Undefined until tiered storage is loaded. */
   remote: RemoteStorage | undefined
   /** An object that can answer requests in place of their handlers. Tests use it to inject errors. */

@@ -5,6 +5,7 @@ import { expect, test } from 'vitest'
 import { SimulatedHost } from '../../test/simulation/simulation.ts'
 import { DamagedPartition, UNCACHED } from '../../test/support/damaged-partition.ts'
 import { SimulatedCluster } from '../../test/support/simulated-cluster.ts'
+import { TIERING } from '../../test/support/tier-scene.ts'
 import { listNodes } from '../client/cluster-nodes.ts'
 import { KafkaClient } from '../client/kafka-client.ts'
 import { buildBatch } from '../protocol/record.ts'
@@ -62,6 +63,29 @@ test('a lost node is reported even if it is only a controller', () =>
       expect(await readHealth(cluster.client)).toMatchObject({ healthy: false, unreachable: [3] })
     },
     id => (id === 3 ? { 'process.roles': 'controller', listeners: 'CONTROLLER://broker-3:9093' } : {}),
+  ))
+
+test('the warnings and the full disk of a node that is only a controller are reported', () =>
+  SimulatedCluster.play(
+    async cluster => {
+      cluster.hosts.get(3)!.disk.space = async () => ({ availableBytes: 20 << 20, totalBytes: 2 ** 30 })
+      await cluster.pause(3_000)
+      const { warnings, fullDisks, survives } = await readHealth(cluster.client)
+      expect(warnings.join()).toMatch(
+        /disk space on controller 3.*on controller 3: this node lacks the store/,
+      )
+      expect([fullDisks, survives?.failures]).toEqual([[{ broker: 3, directory: '/data' }], 0])
+    },
+    id => (id === 3 ? { 'process.roles': 'controller', listeners: 'CONTROLLER://broker-3:9093' } : TIERING),
+  ))
+
+test('a client that may not describe the cluster learns that it sees no warnings', () =>
+  SimulatedCluster.play(
+    async ({ client }) => expect((await readHealth(client)).warnings.join()).toContain('not shown: log in'),
+    {
+      'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+      'super.users': 'User:admin',
+    },
   ))
 
 test('damaged replicas are reported until they are repaired', () =>

@@ -8,7 +8,7 @@
  */
 import { pause } from '../base/clock.ts'
 import { readTopicSetting } from '../client/admin/configs.ts'
-import { sizesOn, storageProblemsOn } from '../client/admin/log-dirs.ts'
+import { problemsOn, sizesOn } from '../client/admin/log-dirs.ts'
 import { findMoving } from '../client/admin/reassignments.ts'
 import { type Member, readMembers, readTwins } from '../client/cluster-members.ts'
 import {
@@ -24,6 +24,7 @@ import type { KafkaClient } from '../client/kafka-client.ts'
 import { keyOf, type TopicPartition } from '../client/topic-partition.ts'
 import type { Twin } from '../cluster/links/peer-admission.ts'
 import { KafkaError } from '../protocol/errors.ts'
+import type { NodeProblems } from '../protocol/messages/describe-log-dirs.ts'
 import { locate } from './balance/brokers.ts'
 import { replicaWarnings, voterWarnings } from './replica-warnings.ts'
 import { type Survival, survivalOf } from './survival.ts'
@@ -110,8 +111,7 @@ export async function readHealth(client: KafkaClient): Promise<ClusterHealth> {
     offline.filter(id => inSync.includes(id) && isReached(id)).map(broker => ({ broker, partition })),
   )
   const controller = quorum?.leader ?? client.view.controllerId
-  const { fullDisks, brokerWarnings } = await readStorage(client, nodes)
-  const twins = await findTwins(client, nodes)
+  const { fullDisks, nodeWarnings, twins } = await readProblems(client, nodes)
   const problems = [unreachable, brokenLinks, leaderless, short, lagging, damaged, fullDisks, twins].flat()
   const hosts = await readHosts(client, nodes)
   const voters = quorum?.nodes.flatMap(({ id, role }) => (role === 'observer' ? [] : id)) ?? []
@@ -124,7 +124,7 @@ export async function readHealth(client: KafkaClient): Promise<ClusterHealth> {
     controller,
     brokers: nodes.map(({ nodeId }) => nodeId),
     survives: quorum || controller < 0 ? survives : null,
-    warnings: [...brokerWarnings, ...voterWarnings(voters, hosts), ...replicaWarnings(topics, hosts)],
+    warnings: [...nodeWarnings, ...voterWarnings(voters, hosts), ...replicaWarnings(topics, hosts)],
     unreachable,
     brokenLinks,
     leaderless: leaderless.map(({ name }) => name),
@@ -148,39 +148,51 @@ export async function readControllers(
   return members.filter(({ id }) => !brokers.some(({ nodeId }) => nodeId === id))
 }
 
-/** Returns the full disks, and the warnings of all brokers. Equal ones share a line. */
-async function readStorage(client: KafkaClient, nodes: readonly SeenNode[]) {
-  const asked = nodes.map(async ({ nodeId: broker, isReached }) => {
-    const fine = { broker, full: [] as string[], warnings: [] }
-    try {
-      return { ...fine, ...(isReached ? await storageProblemsOn(client, broker) : undefined) }
-    } catch (error) {
-      if (error instanceof KafkaError || error instanceof ConnectionError) return fine
-      throw error
-    }
-  })
-  const all = await Promise.all(asked)
-  const fullDisks = all.flatMap(({ broker, full }) => full.map(directory => ({ broker, directory })))
-  const found = all.flatMap(({ broker, warnings }) => warnings.map(warning => ({ ...warning, broker })))
-  const brokerWarnings = Array.from(
-    Map.groupBy(found, ({ name, reason }) => `${name} ${reason}`).values(),
-    same => `${same[0]!.name} on broker ${same.map(({ broker }) => broker).join(', ')}: ${same[0]!.reason}`,
+/** Returns the full disks, the twins and the warnings of all nodes. Equal warnings share a line. */
+async function readProblems(client: KafkaClient, nodes: readonly SeenNode[]) {
+  const brokers = nodes.flatMap(({ nodeId, isReached }) => (isReached ? nodeId : []))
+  const answers = await Promise.all(brokers.map(nodeId => askForProblems(client, nodeId)))
+  const all = onceEach(answers.flat())
+  const found = all.flatMap(({ nodeId, warnings }) =>
+    warnings.map(warning => ({
+      ...warning,
+      nodeId,
+      role: brokers.includes(nodeId) ? 'broker' : 'controller',
+    })),
   )
-  return { fullDisks, brokerWarnings }
+  const nodeWarnings = Array.from(
+    Map.groupBy(found, ({ name, role, reason }) => `${name} ${role} ${reason}`).values(),
+    same =>
+      `${same[0]!.name} on ${same[0]!.role} ${same.map(one => one.nodeId).join(', ')}: ${same[0]!.reason}`,
+  )
+  return {
+    nodeWarnings,
+    fullDisks: all.flatMap(({ nodeId: broker, full }) => full.map(directory => ({ broker, directory }))),
+    twins: onceEach([...(await findTwins(client, brokers)), ...all.flatMap(({ twins }) => twins)]),
+  }
+}
+
+/** A broker that does not tell its problems must not look as if it had none. */
+async function askForProblems(client: KafkaClient, nodeId: number): Promise<NodeProblems[]> {
+  try {
+    return await problemsOn(client, nodeId)
+  } catch (error) {
+    if (!(error instanceof KafkaError || error instanceof ConnectionError)) throw error
+    const isRefused = error instanceof KafkaError && error.error === 'CLUSTER_AUTHORIZATION_FAILED'
+    const cause = isRefused ? 'log in as a user who may describe the cluster' : error.message
+    const warnings = [{ name: 'checks', reason: `warnings and full disks are not shown: ${cause}` }]
+    return [{ nodeId, warnings, full: [], twins: [] }]
+  }
 }
 
 /** Asks every broker, because perhaps only one has an address of the other cluster in its settings. */
-async function findTwins(client: KafkaClient, nodes: readonly SeenNode[]): Promise<Twin[]> {
-  const asked = nodes.map(async ({ nodeId, isReached }) => {
-    try {
-      return isReached ? await readTwins(await client.toBroker(nodeId)) : []
-    } catch (error) {
-      if (error instanceof ConnectionError) return []
-      throw error
-    }
-  })
-  const all = (await Promise.all(asked)).flat()
-  return [...new Map(all.map(twin => [twin.nodeId, twin])).values()]
+async function findTwins(client: KafkaClient, brokers: readonly number[]): Promise<Twin[]> {
+  const asked = brokers.map(nodeId => client.toBroker(nodeId).then(readTwins).catch(orElse([])))
+  return (await Promise.all(asked)).flat()
+}
+
+function onceEach<Node extends { readonly nodeId: number }>(nodes: readonly Node[]): Node[] {
+  return [...new Map(nodes.map(node => [node.nodeId, node])).values()]
 }
 
 /** Returns the host of each node, or an empty text if it does not tell. */

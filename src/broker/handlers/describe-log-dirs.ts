@@ -28,18 +28,17 @@ export const describeLogDirs = handler(DescribeLogDirs, {
     const replicas = replicasOf(broker.cluster, isWanted)
     const results = broker.directories.map(directory => describe(directory, replicas, broker))
     if (keysTimeoutMs > 0) return withKeys(results, keysTimeoutMs, broker, session)
-    // Only `cluster health` wants them, and it asks for no topic.
-    const warnings = (topics?.length === 0 ? broker.health() : []).flatMap(({ name, reason }) =>
-      reason ? { name, reason: reason.slice(0, PROBLEM_LENGTH_MAX) } : [],
-    )
-    return { results, warnings }
+    // Only `cluster health` wants the problems, and it asks for no topic.
+    if (topics?.length !== 0) return { results }
+    const warnings = broker.health()
+    const asked = controllersFor(broker.cluster).map(broker.problemsOf)
+    if (asked.length === 0) return { results, warnings }
+    return Promise.all(asked).then(controllers => ({ results, warnings, controllers }))
   },
 })
 
 /** Longest time for which a response waits until keys are counted. */
 const COUNTING_MS_MAX = 10_000
-/** The text may have come from the store. */
-const PROBLEM_LENGTH_MAX = 2_000
 
 type Topics = RequestOf<typeof DescribeLogDirs>['topics']
 type Result = ResponseOf<typeof DescribeLogDirs>['results'][number]
@@ -47,6 +46,12 @@ type Described = Result['topics'][number]['partitions'][number]
 
 /** The descriptions of replicas, by log directory and topic. */
 type Replicas = Map<string, Map<string, Described[]>>
+
+/** Returns the running nodes that are only controllers. Only the first broker reports for them. */
+function controllersFor({ nodeId, nodes, metadata, quorum }: Cluster): number[] {
+  if (nodes.some(other => other.nodeId < nodeId)) return []
+  return [...metadata.registrations.keys()].filter(id => !metadata.brokers.has(id) && quorum?.gossip.isUp(id))
+}
 
 function wantedBy(topics: Topics): (topic: string, partition: number) => boolean {
   if (topics === null) return () => true

@@ -11,6 +11,7 @@
 import { logBug } from '../../base/logger.ts'
 import { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import { KafkaError } from '../../protocol/errors.ts'
+import type { NodeProblems } from '../../protocol/messages/describe-log-dirs.ts'
 import type { Parts, View } from './view.ts'
 import type { VIEWS } from './views.ts'
 
@@ -77,6 +78,13 @@ export class Insight {
     const isOwn = nodeId === this.#parts.context.cluster.nodeId
     const answer = isOwn ? await this.#serve(question) : await this.#call(nodeId, question, timeoutMs)
     return { nodeId, ...JSON.parse(String(answer)) }
+  }
+
+  /** Returns what is wrong with a node. If it does not answer, that is its warning. */
+  async problemsOf(nodeId: number): Promise<NodeProblems> {
+    const answer = await this.ask(nodeId, 'problems', undefined)
+    if (!answer.silence) return { nodeId, ...answer.value }
+    return { nodeId, warnings: [{ name: 'checks', reason: answer.message }], full: [], twins: [] }
   }
 
   async #call(nodeId: number, question: Buffer, timeoutMs: number): Promise<Buffer> {

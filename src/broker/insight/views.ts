@@ -9,6 +9,7 @@ import { clients } from './clients.ts'
 import { balancer, layout, member } from './cluster.ts'
 import { addFault, faultChoices, faults, removeFaults } from './faults.ts'
 import { groupList, groupOffsets } from './group-lists.ts'
+import { problems } from './problems.ts'
 import { rebalancedGroups, rebalances } from './rebalances.ts'
 import { recordCopy, replicaNodes } from './record-copy.ts'
 import { partitionReaders } from './record-readers.ts'
@@ -28,6 +29,7 @@ export const VIEWS = {
   /** Shows that the broker answers. */
   ping: () => null,
   summary,
+  problems,
   topicList,
   topicLoads,
   partitionRanges,

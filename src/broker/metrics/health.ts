@@ -41,6 +41,8 @@ export interface ClusterHealth {
 }
 
 const NAMES_MAX = 10
+/** The text may have come from the store. */
+const REASON_LENGTH_MAX = 2_000
 
 interface BrokerParts {
   server: Pick<Server, 'isListening'>
@@ -80,6 +82,13 @@ export function healthOf(parts: BrokerParts & WarningParts): readonly HealthChec
 export function withoutReasons(checks: readonly HealthCheck[]): HealthCheck[] {
   const reason = 'for the reason, log in as a user who may describe the cluster'
   return checks.map(check => (check.reason ? { ...check, reason } : check))
+}
+
+/** Returns the checks that have a reason, short enough for Kafka's protocol. */
+export function reasonsOf(checks: readonly HealthCheck[]): Record<'name' | 'reason', string>[] {
+  return checks.flatMap(({ name, reason }) =>
+    reason ? { name, reason: reason.slice(0, REASON_LENGTH_MAX) } : [],
+  )
 }
 
 /** Lists the problems with which the broker stays ready, so that a rollout can go on and fix them. */

@@ -1,8 +1,10 @@
 /** Connects the parts of tiered storage with each other, with the store and with the broker's settings. */
+
 import type { BufferPool } from '../../base/buffer-pool.ts'
 import { MeteredStore, type StoreTraffic } from '../../base/objects/metered-store.ts'
 import type { RetentionClock } from '../../base/retention-clock.ts'
 import type { World } from '../../base/world.ts'
+import { LACKS_STORE } from '../../cluster/membership/cluster-store.ts'
 import { ConfigResource } from '../../cluster/metadata/metadata.ts'
 import { MOUNT_SOURCE, REMOTE_READ_ONLY } from '../../cluster/metadata/tier-table.ts'
 import { BucketReader } from '../../cluster/tier/bucket-reader.ts'
@@ -27,8 +29,6 @@ export interface TieringOptions {
 }
 
 const READ_ONLY = `nothing is uploaded, because ${REMOTE_READ_ONLY} is set, as on every copy of a cluster. Where the original has uploaded newer records, consumers wait for them. If the original is gone for good, run: loggerhead remote adopt`
-const LACKS_STORE =
-  'this node lacks the store of the cluster, so it writes nothing there, and leaves tiered partitions to other replicas. Give it the remote.log.storage.system.enable, loggerhead.remote.url and loggerhead.remote.endpoint of the others'
 
 export class RunningTiering {
   readonly store: MeteredStore

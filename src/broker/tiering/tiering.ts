@@ -3,6 +3,7 @@
  * meets a tiered partition or a purge. It is the only file of its folder that every start loads.
  */
 import type { Cluster } from '../../cluster/cluster.ts'
+import { LACKS_STORE } from '../../cluster/membership/cluster-store.ts'
 import type { HealthCheck } from '../metrics/health.ts'
 import type { RunningTiering, TieringOptions } from './running-tiering.ts'
 
@@ -26,7 +27,10 @@ export class Tiering {
   }
 
   health(): HealthCheck[] {
-    return this.running?.health() ?? []
+    if (this.running) return this.running.health()
+    const { hasOthers, metadata, nodeId } = this.#options.context.cluster
+    const lacksStore = hasOthers && metadata.findBroker(nodeId)?.lacksStore
+    return lacksStore ? [{ name: 'remote storage', ok: true, reason: LACKS_STORE }] : []
   }
 
   async close(): Promise<void> {
