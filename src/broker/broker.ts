@@ -295,8 +295,9 @@ async function openBroker(start: Start, failed: Promise<Error>, close: () => Pro
   const { server } = open
   const overtaken = new OvertakenGroups(context, new Leaders(context.cluster, serveOwn))
   start.stops.push(() => overtaken.close())
+  const forClients = config.listeners.length > 0 ? server : undefined
   const health = () =>
-    healthOf({ server, readiness, overtaken, disk: start.disk, ...context }).concat(
+    healthOf({ server: forClients, readiness, overtaken, disk: start.disk, ...context }).concat(
       ...[tiering, start.certificates, start.extensions].map(part => part?.health() ?? []),
     )
   const insight = new Insight({ context, health, allowsFaults, server, engines, housekeeping })

@@ -58,6 +58,12 @@ test('a lost node is reported even if it is only a controller', () =>
     async cluster => {
       await cluster.pause(1_000)
       expect(await readHealth(cluster.client)).toMatchObject({ ...healthy, brokers: [1, 2] })
+      expect(
+        cluster.brokers
+          .get(3)!
+          .health()
+          .filter(({ ok }) => !ok),
+      ).toEqual([])
       cluster.hosts.get(3)!.kill()
       await cluster.pause(5_000)
       expect(await readHealth(cluster.client)).toMatchObject({ healthy: false, unreachable: [3] })

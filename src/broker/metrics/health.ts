@@ -45,7 +45,8 @@ const NAMES_MAX = 10
 const REASON_LENGTH_MAX = 2_000
 
 interface BrokerParts {
-  server: Pick<Server, 'isListening'>
+  /** Undefined on a node that is only a controller, which has no listener for clients. */
+  server: Pick<Server, 'isListening'> | undefined
   directories: readonly Pick<LogDirectory, 'root' | 'isOffline'>[]
   groups: { readonly runtime: { readonly isLoading: boolean } }
 }
@@ -146,7 +147,7 @@ export function checksOf({
 }: HealthParts): readonly HealthCheck[] {
   const offline = directories.filter(({ isOffline }) => isOffline).map(({ root }) => root)
   return [
-    check('listeners', server.isListening, 'no connections are accepted'),
+    check('listeners', server?.isListening ?? true, 'no connections are accepted'),
     check('log directories', offline.length === 0, `offline: ${offline.join(', ')}`),
     check('group coordinator', !groups.runtime.isLoading, 'groups are being loaded'),
     ...(clusterHealth ? clusterChecks(clusterHealth) : []),
