@@ -7,7 +7,7 @@
 import { CorruptionError } from '../../base/disk.ts'
 import { isMissing, type ObjectStore } from '../../base/objects/object-store.ts'
 import { forEachConcurrently } from '../../base/semaphore.ts'
-import { RESTORE_SOURCE } from '../../cluster/metadata/tier-table.ts'
+import { isTiered, RESTORE_SOURCE } from '../../cluster/metadata/tier-table.ts'
 import { type Archive, ArchiveCache } from '../../storage/remote/archive.ts'
 import { listPartitions, listTopics, newestManifest, type StoredTopic } from '../../storage/remote/catalog.ts'
 import {
@@ -19,7 +19,7 @@ import {
 } from '../../storage/remote/cluster-snapshot.ts'
 import { joinSpans, type Manifest, spansOf } from '../../storage/remote/manifest.ts'
 import { listMarks } from '../../storage/remote/marks.ts'
-import { topicPrefix, versionOfId } from '../../storage/remote/names.ts'
+import { idOfManifest, topicPrefix, versionOfId } from '../../storage/remote/names.ts'
 import { InputError } from '../failure.ts'
 import { timeText } from '../output/table.ts'
 
@@ -235,13 +235,18 @@ async function readTopic(
 ): Promise<PlannedTopic | undefined> {
   const { source, cache, saved, savedAtMs, beforeMs } = options
   const uploaded: PlannedPartition[] = []
+  const mayBePurged = savedAtMs > 0 && !isTiered(new Map(Object.entries(saved?.configs ?? {})))
   let newest: Manifest | undefined
   await forEachConcurrently(
     REQUESTS_AT_ONCE,
     await listPartitions(source, stored, cache),
     async ({ partition, archive }) => {
-      let manifest = await newestManifest(archive).catch(error => {
+      let manifest = await newestManifest(archive).catch(async error => {
         if (!isDamage(error)) throw error
+        if (mayBePurged && (await hasOnlyLateMark(archive)))
+          return void report.notes.push(
+            `${stored.name}-${partition} has only the remains of a deleted history`,
+          )
         if (!options.skipsDamage)
           throw new InputError(`${error.message}; to use an older manifest, add --skip-damaged`)
         report.lost.push(`the last uploads of ${stored.name}-${partition}: ${error.message}`)
@@ -306,4 +311,12 @@ export function endOf({ startOffset, endOffset }: Manifest): number {
 
 export function isDamage(error: unknown): error is Error {
   return isMissing(error) || error instanceof CorruptionError
+}
+
+/** A mark can arrive after its purge, which has taken all manifests and the other objects of its id. */
+async function hasOnlyLateMark(archive: Archive): Promise<boolean> {
+  const id = await archive.newestMark()
+  for await (const names of archive.names())
+    if (names.some(name => idOfManifest(name) !== undefined || name.includes(`.${id}`))) return false
+  return true
 }

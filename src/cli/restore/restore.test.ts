@@ -368,6 +368,28 @@ test('the buckets of the object store are reported as lost', () =>
     { settings: { ...settings, 'loggerhead.s3.listeners': 'http://broker-1:9000' }, services: SERVICES },
   ))
 
+test.each([true, false])(
+  'a mark without other objects stops a restore, unless its topic was deleted (%s)',
+  isDeleted =>
+    play(async scene => {
+      const { bucket, cluster } = scene
+      for (const topic of ['orders', 'old']) {
+        await scene.createTopic(topic)
+        await upload(scene, topic, 'a')
+      }
+      await cluster.pause(1_000)
+      const names = () => [...bucket.objects.keys()].filter(name => name.includes('topics/old-'))
+      const mark = names().find(name => name.includes('marks/'))!
+      if (isDeleted) await cluster.deleteTopic('old')
+      await loseAllDisks(scene)
+      for (const name of names()) bucket.objects.delete(name)
+      bucket.objects.set(mark, Buffer.alloc(0))
+      if (!isDeleted) return expect(restore(scene)).rejects.toThrow('--skip-damaged')
+      expect((await restore(scene)).notes).toContain('old-0 has only the remains of a deleted history')
+      expect(await scene.consume('orders')).toEqual(['a'])
+    }),
+)
+
 test('the user chooses between several lost clusters', () =>
   play(async scene => {
     for (const value of ['first', 'second']) {
