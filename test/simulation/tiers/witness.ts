@@ -141,6 +141,9 @@ export class Witness {
       const purge = metadata.tiers.purges.get(seen.topicId)
       const version = purge ? (purge.versions?.[seen.index] ?? Infinity) : 0
       if (version <= seen.purged.version) continue
+      // Tiering may be on again before a replica that is down has been seen without it.
+      if (seen.topic === 'switched')
+        seen.allowedStart = Math.max(seen.allowedStart, Math.min(seen.localStart, seen.tieredEnd))
       seen.purged = { version, atMs: this.clock.mono() }
       seen.purges.push({ ...seen.purged, manifest: purge?.manifests?.[seen.index] ?? '' })
     }
