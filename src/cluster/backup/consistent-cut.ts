@@ -112,6 +112,8 @@ function ownMoment({ cluster, directories, isPinned }: CutOptions): Moment {
     // A forced recovery does not count a new replica that has received nothing (`best-copy.ts`).
     const isBlank = log.committedEnd === 0 && image.learners.some(one => one.nodeId === nodeId)
     if (!isSettled || isBlank) flaws.push(`${topic}-${index} is being opened, moved or replaced`)
+    else if (log.damage && nodesOf(image).length > 1)
+      flaws.push(`${topic}-${index} is damaged here, and lacks what its other replicas have got since`)
   }
   if (closed > 0) flaws.push(`this broker has not opened ${closed} of its replicas yet`)
   return { entries, followedTo: directories.map(({ followedTo }) => followedTo), flaws }

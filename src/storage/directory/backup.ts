@@ -293,7 +293,7 @@ async function finish(
   { from, to: root, identity }: CopiedDirectory,
   done: BackedUp,
 ): Promise<void> {
-  await forgetDeleted(disk, root, identity, done.wasRunning || done.flaws.length > 0)
+  await forgetDeleted(disk, root, identity, done.flaws.length > 0)
   const partitions = await restoreCopy(
     { disk, clock, root, identity },
     { onPartition: onCheck, keepsGuards: true },
@@ -325,14 +325,14 @@ async function finish(
 
 /**
  * Removes replicas from the copied checkpoint if they were deleted, or moved to another directory, after the
- * checkpoint was copied. Unless the broker has run meanwhile, its journal names them all, and any other
- * missing folder is damage.
+ * checkpoint was copied. In a backup of one moment, the journal names them all, and any other missing folder
+ * is damage.
  */
 async function forgetDeleted(
   disk: Disk,
   root: string,
   identity: FolderIdentity,
-  hasRun: boolean,
+  hasFlaws: boolean,
 ): Promise<void> {
   const checkpoint = (await readCheckpoint(disk, root))!
   const names = new Set(await disk.list(root))
@@ -342,7 +342,7 @@ async function forgetDeleted(
   )
   const replicas = checkpoint.replicas.filter(one => {
     const isMissing = one.hasFolder && !names.has(folderName(one.topic, one.partition))
-    return !(isMissing && (hasRun || catalogue.isRemoved(one)))
+    return !(isMissing && (hasFlaws || catalogue.isRemoved(one)))
   })
   await writeCheckpoint(disk, root, { ...checkpoint, replicas })
 }
