@@ -19,7 +19,7 @@ import {
 } from '../../storage/remote/cluster-snapshot.ts'
 import { joinSpans, type Manifest, spansOf } from '../../storage/remote/manifest.ts'
 import { listMarks } from '../../storage/remote/marks.ts'
-import { idOfManifest, topicPrefix, versionOfId } from '../../storage/remote/names.ts'
+import { manifestName, topicPrefix, versionOfId } from '../../storage/remote/names.ts'
 import { InputError } from '../failure.ts'
 import { timeText } from '../output/table.ts'
 
@@ -313,10 +313,10 @@ export function isDamage(error: unknown): error is Error {
   return isMissing(error) || error instanceof CorruptionError
 }
 
-/** A mark can arrive after its purge, which has taken all manifests and the other objects of its id. */
+/** A mark can arrive after its purge, which has taken all marked manifests and the objects of its id. */
 async function hasOnlyLateMark(archive: Archive): Promise<boolean> {
   const id = await archive.newestMark()
   for await (const names of archive.names())
-    if (names.some(name => idOfManifest(name) !== undefined || name.includes(`.${id}`))) return false
-  return true
+    if (names.some(name => name === manifestName(id) || name.includes(`.${id}`))) return false
+  return (await newestIntact(archive)) === undefined
 }

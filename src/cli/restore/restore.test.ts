@@ -369,7 +369,7 @@ test('the buckets of the object store are reported as lost', () =>
   ))
 
 test.each([true, false])(
-  'a mark without other objects stops a restore, unless its topic was deleted (%s)',
+  'a mark without its objects stops a restore, unless its topic was deleted (%s)',
   isDeleted =>
     play(async scene => {
       const { bucket, cluster } = scene
@@ -383,7 +383,8 @@ test.each([true, false])(
       if (isDeleted) await cluster.deleteTopic('old')
       await loseAllDisks(scene)
       for (const name of names()) bucket.objects.delete(name)
-      bucket.objects.set(mark, Buffer.alloc(0))
+      for (const late of [mark, mark.replace(/marks.*/, 'manifest-9-0123456789abcdef')])
+        bucket.objects.set(late, Buffer.alloc(0))
       if (!isDeleted) return expect(restore(scene)).rejects.toThrow('--skip-damaged')
       expect((await restore(scene)).notes).toContain('old-0 has only the remains of a deleted history')
       expect(await scene.consume('orders')).toEqual(['a'])
