@@ -64,8 +64,11 @@ test('a frozen leader delays one sample, and is shown as silent while the others
     expect(delays.filter(ms => ms > 50)).toHaveLength(1)
     cluster.hosts.get(1)!.clock.resume()
     await cluster.pause(2_000)
-    expect(await scene.on(3).call('GET /raft', ORDERS)).toMatchObject({
-      replicas: [{ value: { role: 'follower', term: 1 } }, { value: { role: 'leader' } }, {}],
+    const raft = await scene.on(3).call('GET /raft', ORDERS)
+    const { leaderId } = raft.elections[0]!
+    expect([2, 3]).toContain(leaderId)
+    expect(raft).toMatchObject({
+      replicas: [1, 2, 3].map(id => ({ value: { role: id === leaderId ? 'leader' : 'follower', term: 1 } })),
       elections: [{ term: 1, cause: 'lost', formerLeaderId: 1 }, { term: 0 }],
     })
   }))
