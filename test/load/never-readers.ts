@@ -8,11 +8,13 @@ import { Follower } from './follower.ts'
 import { LoadedBroker, mib, politeLine, say } from './loaded-broker.ts'
 import { PacedProducer } from './paced-producer.ts'
 import { problemsOf } from './polite-client.ts'
-import { askToFetch, batchOf, createTopic, produceOnce } from './requests.ts'
+import { askToFetch, batchOf, createTopic, fetchOnce, produceOnce } from './requests.ts'
 
 const NEVER_READERS = 200
 const REQUESTS_EACH = 20
 const MEMORY_MIB_MAX = 128
+/** The default of `loggerhead.response.memory.bytes`, and a share of 256 KiB for each consumer. */
+const BUFFERS_MIB_MAX = 64 + NEVER_READERS / 4
 const RATE_SHARE_MIN = 0.9
 const HISTORY_BATCHES = 1280
 const BATCH_BYTES = 100000
@@ -36,8 +38,11 @@ export async function neverReaders(isLong: boolean, report: Report): Promise<voi
       for (const reader of readers) reader.bytes = 0
       await sleep(stretchMs)
       const bytes = Math.min(...readers.map(reader => reader.bytes))
-      return { rate: bytes / (stretchMs / 1_000), seen: await polite.take() }
+      const seen = await polite.take()
+      const buffersMiB = (await broker.metric('nodejs_external_memory_bytes')) / 2 ** 20
+      return { rate: bytes / (stretchMs / 1_000), seen, buffersMiB }
     }
+    await warmUp(broker)
     await sleep(isLong ? 10_000 : 2_000)
     const before = await measure()
     const baseMiB = watch.memoryPeakMiB
@@ -51,6 +56,9 @@ export async function neverReaders(isLong: boolean, report: Report): Promise<voi
     const found = [...problemsOf(before.seen), ...problemsOf(during.seen), ...producer.errors]
     for (const reader of readers) found.push(...reader.errors)
     if (peakMiB > baseMiB + MEMORY_MIB_MAX) found.push(measured(`they take ${mib(peakMiB - baseMiB)}`))
+    const buffersMiB = during.buffersMiB - before.buffersMiB
+    say(`buffers: ${mib(buffersMiB)} more`)
+    if (buffersMiB > BUFFERS_MIB_MAX) found.push(measured(`their buffers take ${mib(buffersMiB)}`))
     if (during.rate < before.rate * RATE_SHARE_MIN)
       found.push(
         `other consumers get ${Math.round((100 * during.rate) / before.rate)} % of their earlier rate`,
@@ -69,6 +77,16 @@ async function fill(broker: LoadedBroker): Promise<void> {
   await createTopic(broker.admin, 'history')
   const batch = batchOf(BATCH_BYTES)
   for (let count = 0; count < HISTORY_BATCHES; count++) await produceOnce(broker.admin, 'history', 0, batch)
+}
+
+/**
+ * V8 takes about 60 MiB for its compiler and its young generation when a broker first gets busy, whoever the
+ * clients are. One small fetch at a time causes that, and leaves no buffers that the crowd could reuse.
+ */
+async function warmUp(broker: LoadedBroker): Promise<void> {
+  await broker.metrics()
+  for (let count = 0; count < 2 * NEVER_READERS * REQUESTS_EACH; count++)
+    await fetchOnce(broker.admin, 'history', count % (HISTORY_BATCHES / 4), { maxBytes: BATCH_BYTES })
 }
 
 async function gatherCrowd(broker: LoadedBroker): Promise<void> {

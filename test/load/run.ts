@@ -2,7 +2,7 @@
  * Runs the load tests: `node test/load/run.ts [--long] [--only
  * idle,flood,readers,disk,descriptors,memory,starvation,soak]`.
  *
- * The short form takes less than two minutes. The long form produces the figures in
+ * The short form takes less than three minutes. The long form produces the figures in
  * docs/reference/load.md. Tests that cannot run on this machine are reported as skipped. The last line
  * of the output is `N passed, N failed`.
  */
