@@ -20,9 +20,9 @@ function fill(cluster: SimulatedCluster, id: number, root = '/data') {
   return () => void Object.assign(disk, { space })
 }
 
-function slowDown(cluster: SimulatedCluster, id: number) {
+function slowDown(cluster: SimulatedCluster, id: number, ms = 400) {
   const { disk, clock } = cluster.hosts.get(id)!
-  return disk.fail({ on: ['write', 'sync'], times: Infinity, wait: () => pause(clock, 400) })
+  return disk.fail({ on: ['write', 'sync'], times: Infinity, wait: () => pause(clock, ms) })
 }
 
 async function writeEverywhere(cluster: SimulatedCluster): Promise<void> {
@@ -77,6 +77,17 @@ test.each([[[2, 3]], [[3]]])('a lost leader is replaced although the disks of %j
     await cluster.until(() => ledBy(cluster, 2).length + ledBy(cluster, 3).length === groups, 15_000)
   }),
 )
+
+test('elections do not overtake each other for long, even if every write takes 2.5 s', () =>
+  SimulatedCluster.play(async cluster => {
+    await cluster.createTopic('t', Array(12).fill([1, 2, 3]))
+    await cluster.pause(1_000)
+    for (const id of cluster.nodes) slowDown(cluster, id, 2_500)
+    await cluster.produce('t', ['first'])
+    cluster.hosts.get(1)!.kill()
+    const groups = termsOf(cluster).length
+    await cluster.until(() => ledBy(cluster, 2).length + ledBy(cluster, 3).length === groups, 30_000)
+  }))
 
 test('a partition returns to its preferred leader in one term although all disks are slow', () =>
   play(async cluster => {

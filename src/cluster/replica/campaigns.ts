@@ -193,7 +193,10 @@ export class Campaigns {
     if (!isReplicated && count === 0) return 0
     const backoffMs = count < QUICK_TERMS ? 0 : BACKOFF_MS * 2 ** (count - QUICK_TERMS)
     const diskMs = log.syncMs > SYNC_MS ? SYNCS_PER_ELECTION * log.syncMs : 0
-    return Math.min(Math.max(backoffMs, diskMs), this.#options.timeoutMs * STALLS)
+    const stallMs = this.#options.timeoutMs * STALLS
+    // A disk may have recovered since it was measured. Terms without a leader show that it has not.
+    const diskMsMax = count < QUICK_TERMS ? stallMs : SYNCS_PER_ELECTION * stallMs
+    return Math.max(Math.min(backoffMs, stallMs), Math.min(diskMs, diskMsMax))
   }
 
   /** Returns the place of a replica among those whose brokers can be reached, and can serve it. */
