@@ -26,3 +26,20 @@ test.each([1, 3])(
       { brokers },
     ),
 )
+
+test('a backup does not claim every acknowledged record while a damaged replica lags', () =>
+  ConsoleScene.play(
+    async ({ cluster }) => {
+      const host = cluster.hosts.get(1)!
+      await cluster.createTopic('orders', [[1, 2]])
+      await cluster.produce('orders', ['a'])
+      await cluster.brokers.get(1)!.close()
+      await host.disk.removeDirectory('/data/orders-0')
+      // Without the other replica, the damaged one cannot be replaced.
+      cluster.hosts.get(2)!.kill()
+      await cluster.start(1)
+      await cluster.pause(2_000)
+      expect((await backUpHost(host, ['/data'])).flaws.join()).toContain('orders-0 is damaged here')
+    },
+    { brokers: 3 },
+  ))
