@@ -18,8 +18,8 @@ import {
   type SnapshotObject,
 } from '../../storage/remote/cluster-snapshot.ts'
 import { joinSpans, type Manifest, spansOf } from '../../storage/remote/manifest.ts'
-import { listMarks } from '../../storage/remote/marks.ts'
-import { manifestName, topicPrefix, versionOfId } from '../../storage/remote/names.ts'
+import { hasOnlyLateMarks, listMarks } from '../../storage/remote/marks.ts'
+import { topicPrefix, versionOfId } from '../../storage/remote/names.ts'
 import { InputError } from '../failure.ts'
 import { timeText } from '../output/table.ts'
 
@@ -85,6 +85,7 @@ export async function planRestore(options: PlanOptions, ownIds: ReadonlySet<stri
   const all = await listTopics(source)
   const deleted = all.filter(one => !isCopy && isNamed(one) && !ownIds.has(one.topicId))
   const snapshot = newest ?? (await findBeforeDeletion(deleted, options, report))
+  if (snapshot) await requireUnambiguousTime(snapshot, options)
   const saved = new Map(snapshot?.topics.filter(isWanted).map(topic => [topic.topicId, topic]))
   const foreignIds = new Set(clusters.flatMap(one => (one === snapshot ? [] : idsOf(one))))
   const found = new Map<string, PlannedTopic>()
@@ -178,6 +179,17 @@ async function listCandidates({ source, beforeMs = Infinity }: PlanOptions): Pro
   return (await listSnapshots(source)).filter(({ kind, timeMs }) => kind === 'cluster' && timeMs < beforeMs)
 }
 
+/** If an older snapshot has a later time, nothing tells which of the two clocks was wrong. */
+async function requireUnambiguousTime(chosen: Snapshot, { source, beforeMs, snapshot }: PlanOptions) {
+  if (beforeMs === undefined || snapshot !== undefined) return
+  const own = (await listCandidates({ source })).filter(one => one.clusterUuid === chosen.clusterUuid)
+  if (!own.some(({ version, timeMs }) => version < chosen.version && timeMs >= beforeMs)) return
+  const lines = own.filter(({ timeMs }) => timeMs < beforeMs).map(({ name }) => `\n  --snapshot ${name}`)
+  throw new InputError(
+    `a clock was wrong, so ${chosen.name} may be newer than ${timeText(beforeMs)}; choose a snapshot (newest first):${lines.join('')}`,
+  )
+}
+
 function idsOf({ topics, internalTopics }: ClusterSnapshot): string[] {
   return [...topics, ...internalTopics].map(({ topicId }) => topicId)
 }
@@ -243,7 +255,7 @@ async function readTopic(
     async ({ partition, archive }) => {
       let manifest = await newestManifest(archive).catch(async error => {
         if (!isDamage(error)) throw error
-        if (mayBePurged && (await hasOnlyLateMark(archive)))
+        if (mayBePurged && (await hasOnlyLateMarks(archive)))
           return void report.notes.push(
             `${stored.name}-${partition} has only the remains of a deleted history`,
           )
@@ -311,12 +323,4 @@ export function endOf({ startOffset, endOffset }: Manifest): number {
 
 export function isDamage(error: unknown): error is Error {
   return isMissing(error) || error instanceof CorruptionError
-}
-
-/** A mark can arrive after its purge, which has taken all marked manifests and the objects of its id. */
-async function hasOnlyLateMark(archive: Archive): Promise<boolean> {
-  const id = await archive.newestMark()
-  for await (const names of archive.names())
-    if (names.some(name => name === manifestName(id) || name.includes(`.${id}`))) return false
-  return (await newestIntact(archive)) === undefined
 }

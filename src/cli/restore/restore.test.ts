@@ -391,6 +391,20 @@ test.each([true, false])(
     }),
 )
 
+test('a restore to an earlier time says if a wrong clock makes that time ambiguous', () =>
+  play(async scene => {
+    const { cluster } = scene
+    const beforeMs = cluster.client.clock.wall() - 1_000
+    await scene.createTopic('early')
+    await cluster.pause(2_500)
+    cluster.hosts.get(1)!.clock.leap(-3_600_000)
+    await scene.createTopic('late')
+    await loseAllDisks(scene)
+    await expect(restore(scene, { beforeMs })).rejects.toThrow(/a clock was wrong.*--snapshot/s)
+    const [snapshot] = await snapshotsOf(scene)
+    expect((await restore(scene, { beforeMs, snapshot })).problems).toEqual([])
+  }))
+
 test('the user chooses between several lost clusters', () =>
   play(async scene => {
     for (const value of ['first', 'second']) {

@@ -93,3 +93,12 @@ test('finds topics and partitions with a number of requests that does not grow w
   }
   expect(await requestsFor(400)).toBe(await requestsFor(100))
 })
+
+test('a mark without its objects is damage, with a hint that a purge can leave one', async () => {
+  const { store } = await fill(1)
+  const archive = new Archive(store, topicPrefix('orders', ID), 0, new ArchiveCache())
+  for (const name of store.objects.keys()) if (!name.includes('marks/')) store.objects.delete(name)
+  expect(await checkArchive(archive, { isQuick: true, onBytes() {} })).toMatchObject([
+    { kind: 'damage', reason: expect.stringContaining('only its mark is left') },
+  ])
+})

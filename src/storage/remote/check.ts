@@ -15,6 +15,7 @@ import { UnknownVersionError } from '../sealed-file.ts'
 import type { Archive } from './archive.ts'
 import { isUnreadable, newestManifest } from './catalog.ts'
 import { isPage, type Manifest, type Page, type Piece, type Span, spansOf } from './manifest.ts'
+import { hasOnlyLateMarks } from './marks.ts'
 import { idOfNotice, indexName, pieceName, versionOfName } from './names.ts'
 import { checkedBlocks } from './piece.ts'
 import { namesIn } from './sweep.ts'
@@ -42,7 +43,10 @@ export async function checkArchive(archive: Archive, options: RemoteCheckOptions
   try {
     manifest = await newestManifest(archive)
   } catch (error) {
-    return [findingOf(error)]
+    const finding = findingOf(error)
+    if (!(await hasOnlyLateMarks(archive))) return [finding]
+    const hint = 'only its mark is left, which is harmless if the topic or its history was deleted'
+    return [{ ...finding, reason: `${finding.reason}; ${hint}` }]
   }
   if (!manifest)
     return [{ kind: 'note', reason: 'it has no mark: its first upload or its purge is not finished' }]

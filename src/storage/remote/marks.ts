@@ -47,6 +47,18 @@ function hasManifest(archive: Archive, id: string): Promise<boolean> {
   )
 }
 
+/**
+ * Returns whether the marks may have arrived after their purge: it takes all marked manifests, and the
+ * objects that the newest one has added. A store that has lost all of these looks the same.
+ */
+export async function hasOnlyLateMarks(archive: Archive): Promise<boolean> {
+  const { ids } = await listMarks(archive)
+  const manifests = new Set(ids.map(manifestName))
+  for await (const names of archive.names())
+    if (names.some(name => manifests.has(name) || name.includes(`.${ids[0]}`))) return false
+  return true
+}
+
 /** What a cluster knows of its own writes to a partition. */
 export interface OwnHistory {
   /** The last manifest that its controller has accepted, or '' if there is none, or it was purged. */
