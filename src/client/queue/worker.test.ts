@@ -467,3 +467,28 @@ test.each([{ replicas: [[1]] }, { replicas: THREE_LEADERS }])(
       expect([...besideSuspect]).toEqual(['suspect'])
     }, replicas),
 )
+
+test.each([{ replicas: [[1]] }, { replicas: THREE_LEADERS }])(
+  'a suspect waits for a handler that has lost its lock but still runs: $replicas.length leaders',
+  ({ replicas }) =>
+    play(async (scene, cluster) => {
+      const config = { 'share.delivery.count.limit': 2 }
+      const ending = Promise.withResolvers<void>()
+      await scene.add(['suspect', 'slow'], 0)
+      await scene.work(never, { config }, 'dead')
+      await cluster.until(() => scene.calls.length === 1)
+      const isFirst = () => scene.calls.length === 2
+      await scene.work(() => isFirst() && ending.promise, { concurrency: 5, config })
+      await cluster.until(isFirst)
+      scene.hosts.get('dead')!.kill()
+      await cluster.pause(200)
+      const leader = cluster.leadersOf('jobs', 1)[0]!
+      cluster.hosts.get(leader)!.kill()
+      await cluster.start(leader)
+      await cluster.until(() => scene.confirmed.includes('slow accept'))
+      await cluster.pause(1_000)
+      expect(scene.calls).not.toContain('suspect#2')
+      ending.resolve()
+      await cluster.until(() => scene.confirmed.includes('suspect accept'))
+    }, replicas),
+)

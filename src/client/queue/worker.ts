@@ -129,6 +129,7 @@ class JobRunner implements Worker {
       topics: [...new Set(topics)],
       deliver: delivery => (this.#isOver ? delivery.acknowledge('release') : this.#run(delivery)),
       lost: (delivery, reason, outcome) => this.#lost(delivery, reason, outcome),
+      isWorking: () => this.#running.size > 0,
       failed: onError,
       ...(confirmed && { confirmed }),
     })

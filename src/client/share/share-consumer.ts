@@ -9,7 +9,7 @@
  * share a request, which also fetches their successors.
  *
  * A leader gives a suspect, which may have ended its last member, only to a member that holds nothing else.
- * It cannot see the records of other leaders, so with several of them the consumer has to ensure that.
+ * It sees neither the records of other leaders nor work whose lock has ended, so the consumer checks these.
  *
  * After `start`, the consumer never gives up. It follows leaders and coordinators, and opens new sessions.
  */
@@ -36,6 +36,8 @@ export interface ShareConsumerOptions extends DeliveryEvents, FetchLimits {
   deliver(delivery: Delivery): void
   /** Called when a fetch has delivered all its records, if any. */
   fetched?(): void
+  /** Returns whether the caller still processes any record, with or without a lock. */
+  isWorking?(): boolean
   /** Called when the consumer is in trouble. It keeps trying. */
   failed(error: Error): void
 }
@@ -183,11 +185,10 @@ export class ShareConsumer {
 
   #startFetches(): void {
     const isolated = this.#isolated
-    if (isolated && this.#isBusy(isolated)) return
+    if (isolated && (isolated.holdsRecords || this.#fetching.has(isolated))) return
     this.#isolated = undefined
     const all = [...this.#sessions.values()].filter(session => session.canFetch)
-    const isFree = () => !this.#sessions.values().some(session => session.holdsRecords)
-    const withSuspect = all.find(session => session.mustDrain || (session.hasSuspect && isFree()))
+    const withSuspect = all.find(session => session.mustDrain || (session.hasSuspect && this.#isFree))
     if (withSuspect) this.#isolate(withSuspect)
     else this.#divideDemand(all)
   }
@@ -195,13 +196,13 @@ export class ShareConsumer {
   /** Fetches a suspect when all other records are done. Until then, asks whether that is still wanted. */
   #isolate(session: ShareSession): void {
     if (!session.isReady) return
-    if (!this.#sessions.values().some(one => this.#isBusy(one))) this.#isolated = session
+    if (this.#isFree && this.#fetching.size === 0) this.#isolated = session
     if (this.#isolated || this.#clock.mono() - session.fetchedMs >= TURN_MS) void this.#fetch(session, 1, 0)
     else this.#wakeAfterTurn()
   }
 
-  #isBusy(session: ShareSession): boolean {
-    return session.holdsRecords || this.#fetching.has(session)
+  get #isFree(): boolean {
+    return !this.#options.isWorking?.() && !this.#sessions.values().some(session => session.holdsRecords)
   }
 
   /**
@@ -236,11 +237,8 @@ export class ShareConsumer {
   async #fetch(session: ShareSession, count: number, waitMs: number): Promise<void> {
     this.#demand -= count
     this.#fetching.add(session)
-    const deliveries = await session.fetch(
-      count,
-      waitMs,
-      this.#sessions.size === 1 || session === this.#isolated,
-    )
+    const isAlone = session === this.#isolated || (this.#sessions.size === 1 && !this.#options.isWorking?.())
+    const deliveries = await session.fetch(count, waitMs, isAlone)
     this.#fetching.delete(session)
     // Another member was quicker to take the suspect.
     if (session === this.#isolated && !session.hasSuspect) this.#isolated = undefined

@@ -152,7 +152,7 @@ export class ShareSession {
 
   /**
    * Sends the acknowledgements, and asks for records. Never rejects: after a failure there are no records.
-   * The session must be ready. `isAlone` says that the member has no records or fetches at other leaders.
+   * The session must be ready. `isAlone` says that the member has no work that this leader cannot see.
    */
   async fetch(maxRecords: number, waitMs: number, isAlone: boolean): Promise<Delivery[]> {
     const deliveries: Delivery[] = []

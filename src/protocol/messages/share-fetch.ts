@@ -47,7 +47,7 @@ export const ShareFetch = api(78, 'ShareFetch', {
       }),
     }),
     forgottenTopicsData: arrayOf({ topicId: uuid, partitions: arrayOf(int32) }),
-    /** Ours: the member may hold records of other brokers, so it must get none that has to run alone. */
+    /** Ours: the member may have work unknown to this broker, so it gets no record that must run alone. */
     fetchesElsewhere: bool.since(2).tagged(OWN_TAGS),
   },
   response: {
