@@ -139,3 +139,13 @@ test('a full follower is not deleted while it has the last good copy of a record
     for (const { disk, log } of logs) disk.flip(log.segments[0]!.path, 100_000)
     await expectRecovery()
   }, THREE_BROKERS))
+
+test('a full follower with damage that no patch fits gives up its old folder for the new one', () =>
+  playExports(async ({ cluster }) => {
+    const { client, numbers, full, partitionOn, diskOf, expectRecovery } = await overfillFollower(cluster)
+    const { log } = partitionOn(full)
+    diskOf(full).flip(log.segments[0]!.path, 100_000)
+    log.damagedSegments.add(log.segments[0]!)
+    await client.remove(numbers.filter(number => number % 3 === 0))
+    await expectRecovery()
+  }, THREE_BROKERS))

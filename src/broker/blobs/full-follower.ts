@@ -3,9 +3,10 @@
  *
  * Such a follower would have to store all data that it has missed before it got the deletions after them. So
  * once the leader's log is smaller than its own, it is replaced with a new replica, which copies that log.
+ * If it replaces a damaged replica already, the folder of that one is deleted first.
  *
  * Invariants:
- * - The replica is given up only while a majority of the voters is in sync without it, and has no damage.
+ * - A copy is given up only while a majority of the voters is in sync without it, and has no damage.
  *   The leader reads its log to be sure (`RefillSource`).
  * - Each replacement frees space, so a disk that is simply too small does not cause one after another.
  */
@@ -35,18 +36,31 @@ export class FullFollower {
 
   /** Called every few seconds while the disk is full. Never rejects. */
   async check(): Promise<void> {
-    const { cluster, clock, logger } = this.#context
+    const { clock } = this.#context
     const { log } = this.#partition
     if (log.durableEnd !== this.#progress.offset)
       this.#progress = { offset: log.durableEnd, atMs: clock.mono() }
     if (clock.mono() - this.#progress.atMs < STUCK_MS || !this.#isSpare()) return
-    const isReady = await this.#askLeader(log.sizeBytes * (1 - GAIN_SHARE)).catch(() => false)
-    if (!isReady || !this.#isSpare()) return
-    cluster.lostReplicas?.replaceDamaged(this.#partition, { keepsFolder: false })
+    // After an error, the next check tries again.
+    await this.#makeRoom().catch(() => {})
+  }
+
+  async #makeRoom(): Promise<void> {
+    const { cluster, directories, logger } = this.#context
+    const { log } = this.#partition
+    const directory = directories.find(({ root }) => root === log.root)!
+    const hasBroken = await directory.hasBroken(log)
+    const bytesMax = hasBroken ? Number.MAX_SAFE_INTEGER : log.sizeBytes * (1 - GAIN_SHARE)
+    if (!(await this.#askLeader(bytesMax)) || !this.#isSpare()) return
+    if (hasBroken) await directory.removeBroken(topicId => topicId.equals(log.identity.topicId))
+    else cluster.lostReplicas?.replaceDamaged(this.#partition, { keepsFolder: false })
+    const remedy = hasBroken
+      ? 'gets the room of its damaged copy'
+      : 'is replaced with the smaller log of its leader'
     logger.limited(
-      `refill ${log.folder}`,
+      `refill ${log.folder} ${hasBroken}`,
       { event: 'replica-refilled', partition: log.folder },
-      `${log.path} has fallen behind on a full disk, and is replaced with the smaller log of its leader`,
+      `${log.path} has fallen behind on a full disk, and ${remedy}`,
     )
   }
 

@@ -636,6 +636,11 @@ export class LogDirectory {
     this.#background.add(this.#folders.removeDeleted())
   }
 
+  /** Returns whether the folder of a log's predecessor is still kept as `broken`. */
+  hasBroken({ identity, topic }: PartitionLog): Promise<boolean> {
+    return this.#folders.hasBroken(identity, topic)
+  }
+
   /**
    * Deletes the folders that `removeLog` has kept as `broken`, if they pass the test. Returns if any is left.
    */

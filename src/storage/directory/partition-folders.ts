@@ -170,6 +170,10 @@ export class PartitionFolders {
     else await this.#rename(folder, name)
   }
 
+  hasBroken({ topicId, partition }: LogIdentity, topic: string): Promise<boolean> {
+    return this.#disk.exists(`${this.#root}/${brokenFolderName(topic, partition, topicId.toString('hex'))}`)
+  }
+
   /** Deletes the `broken` folders that pass the test. Returns whether any is left. */
   async removeBroken(mayGo: (topicId: Buffer, partition: number) => boolean): Promise<boolean> {
     let isLeft = false
