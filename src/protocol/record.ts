@@ -52,6 +52,8 @@ export interface BatchRecord {
   readonly key: Buffer | null
   readonly value: Buffer | null
   readonly headers: readonly Header[]
+  /** Set if the record has earlier headers, which were beyond the reader's limit. */
+  readonly lacksHeaders?: true
 }
 
 export interface BatchOptions {
@@ -158,14 +160,16 @@ export function currentRecord(batch: OpenBatch, headersMax = Number.POSITIVE_INF
     headers: cursor.lastHeaders(headersMax),
   }
   // Otherwise a record that seems small would keep the memory of the other headers.
-  return cursor.headerCount > headersMax ? copyOfRecord(record) : record
+  return cursor.headerCount > headersMax ? copyOfRecord({ ...record, lacksHeaders: true }) : record
 }
 
 /** Returns a record that does not keep the memory of its batch. */
-export function copyOfRecord({ offset, timestamp, key, value, headers }: BatchRecord): BatchRecord {
+export function copyOfRecord(record: BatchRecord): BatchRecord {
+  const { offset, timestamp, key, value, headers, lacksHeaders } = record
   const copy = (bytes: Buffer | null) => bytes && Buffer.from(bytes)
   const copies = headers.map(header => ({ key: copy(header.key)!, value: copy(header.value) }))
-  return { offset, timestamp, key: copy(key), value: copy(value), headers: copies }
+  const copied = { offset, timestamp, key: copy(key), value: copy(value), headers: copies }
+  return lacksHeaders ? { ...copied, lacksHeaders } : copied
 }
 
 /** Returns the size of a record's key, value and headers. */

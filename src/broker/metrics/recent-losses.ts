@@ -26,6 +26,7 @@ const CHECKS = new Map([
   ['share-records-skipped', 'queues'],
   ['share-backlog-skipped', 'new queues'],
   ['push-events-lost', 'subscriptions'],
+  ['event-truncated', 'truncated events'],
   ['mirror-copied-again', 'mirrors'],
   ['bucket-events-dropped', 'notifications'],
   ['schemas-deleted', 'deleted schemas'],

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { silentLogger } from '../../../base/logger.ts'
 import { buildBatch, readRecords } from '../../../protocol/record.ts'
 import type { RecordInput } from '../../../protocol/record-writer.ts'
 import {
@@ -21,7 +22,7 @@ const headersOf = (headers: object) => Object.entries(headers).map(([key, value]
 /** Returns the event that a reader of the log sees. */
 function readBack(record: RecordInput) {
   const [stored] = readRecords(buildBatch([{ offset: 7, timestamp: 1_500, ...record }]))
-  return eventOf({ topic: 'orders', topicId: 'ID', partition: 2 }, stored!)
+  return eventOf({ topic: 'orders', topicId: 'ID', partition: 2 }, stored!, silentLogger)
 }
 const shown = (record: RecordInput) => JSON.parse(structuredOf(readBack(record)))
 
@@ -188,6 +189,26 @@ test('a key, a header or an envelope that is too large to parse in one step give
     { key: 'content-type', value: 'application/cloudevents+json' },
   ]
   const { attributes, data } = readBack({ key: huge, value, headers })
-  expect([...attributes.keys()].sort()).toEqual(['id', 'source', 'specversion', 'time', 'type'])
+  expect([...attributes.keys()].sort()).toEqual([
+    'id',
+    'loggerheadtruncated',
+    'source',
+    'specversion',
+    'time',
+    'type',
+  ])
   expect([attributes.get('type'), data!.length]).toEqual(['loggerhead.record', value.length])
+})
+
+test('an event says that a limit has cost it attributes, and other headers take none of their room', () => {
+  const large = 'x'.repeat((2 << 20) + 1)
+  for (const record of [
+    { key: large },
+    { headers: headersOf({ ce_subject: large }) },
+    { headers: Array.from({ length: 101 }, (_, at) => ({ key: `ce_a${at}`, value: 'x' })) },
+    { headers: headersOf({ 'content-type': STRUCTURED_TYPE }), value: large },
+  ])
+    expect(readBack(record).attributes.get('loggerheadtruncated')).toBe('true')
+  const { type, loggerheadtruncated } = shown({ headers: headersOf({ a: large.slice(2), ce_type: 'own' }) })
+  expect([type, loggerheadtruncated]).toEqual(['own', undefined])
 })

@@ -8,8 +8,10 @@
  * Invariants:
  * - Every record is a valid event. What it lacks, or has in an invalid form, follows from its place.
  * - Data stays bytes, so 2⁶³−1 and 0.10 keep their digits.
+ * - An event that may have lost attributes to a limit says so, and so does the log.
  */
 import { isUtf8 } from 'node:buffer'
+import type { Logger } from '../../../base/logger.ts'
 import type { BatchRecord } from '../../../protocol/record.ts'
 import type { HeaderInput } from '../../../protocol/record-writer.ts'
 import { isJson, JsonChecker } from './is-json.ts'
@@ -46,9 +48,12 @@ export const STRUCTURED_TYPE = 'application/cloudevents+json'
 export const BATCH_TYPE = 'application/cloudevents-batch+json'
 
 const REQUIRED = ['specversion', 'id', 'source', 'type']
+/** The attribute of an event whose record was not read completely. */
+const TRUNCATED = 'loggerheadtruncated'
 const ATTRIBUTES_MAX = 100
 const MEMBERS_MAX = 1_000
 const NAME = /^[a-z\d]{1,255}$/
+const HEADER_KEY_BYTES_MAX = 'ce_'.length + 255
 const FORBIDDEN = /[\p{Control}\p{Surrogate}\p{Noncharacter_Code_Point}]/u
 const TIME =
   /^\d{4}-(0[1-9]|1[0-2])-(0[1-9]|[12]\d|3[01])T([01]\d|2[0-3]):[0-5]\d:([0-5]\d|60)(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$/i
@@ -61,8 +66,12 @@ const BASE64 = /^[A-Za-z\d+/]*={0,2}$/
 const TIME_MS_MAX = 253_402_300_799_999
 
 /** Returns the event that a record is. Never throws. */
-export function eventOf({ topic, topicId, partition }: RecordPlace, record: BatchRecord): CloudEvent {
-  const { attributes, data } = unwrap(record)
+export function eventOf(
+  { topic, topicId, partition }: RecordPlace,
+  record: BatchRecord,
+  logger: Logger,
+): CloudEvent {
+  const { attributes, data, isTruncated } = unwrap(record)
   const fill = (name: string, value: string) => attributes.has(name) || attributes.set(name, value)
   const { key, offset, timestamp } = record
   if (!attributes.has('id') && timestamp >= 0 && timestamp <= TIME_MS_MAX)
@@ -76,32 +85,50 @@ export function eventOf({ topic, topicId, partition }: RecordPlace, record: Batc
     if (text !== undefined && !FORBIDDEN.test(text)) fill('partitionkey', text)
     else fill('partitionkeybase64', key.toString('base64'))
   }
+  if (isTruncated || record.lacksHeaders || (key && key.length > PARSED_BYTES_MAX)) {
+    attributes.set(TRUNCATED, 'true')
+    logger.limited(
+      `event-truncated ${topic}`,
+      { event: 'event-truncated', topic, partition, offset },
+      `the event at offset ${offset} of ${topic}-${partition} may lack attributes, because its headers, key or envelope exceed the limits of the event bus. A Kafka client gets the whole record`,
+    )
+  }
   return { attributes, data }
 }
 
-/** Returns the valid attributes of a record in either mode, and its data. */
-function unwrap({ headers, value }: BatchRecord): { attributes: Map<string, string>; data: Buffer | null } {
+/** Returns the headers for a stored copy of a record. They keep the fact that others were left out. */
+export function storedHeadersOf({ headers, lacksHeaders }: BatchRecord): readonly HeaderInput[] {
+  return lacksHeaders ? [...headers, { key: `ce_${TRUNCATED}`, value: 'true' }] : headers
+}
+
+/** Returns the valid attributes of a record in either mode, its data, and whether a limit was hit. */
+function unwrap({ headers, value }: BatchRecord) {
   const attributes = new Map<string, string>()
   let bytesLeft = PARSED_BYTES_MAX
+  let isTruncated = false
   for (const header of headers) {
-    const bytes = header.key.length + (header.value?.length ?? 0)
-    if (bytes > bytesLeft) continue
-    bytesLeft -= bytes
+    if (header.key.length > HEADER_KEY_BYTES_MAX) continue
     const key = header.key.toString('latin1')
     const isType = key.toLowerCase() === 'content-type'
-    if (!isType && !(key.startsWith('ce_') && attributes.size < ATTRIBUTES_MAX)) continue
+    if (!isType && !key.startsWith('ce_')) continue
+    const bytes = key.length + (header.value?.length ?? 0)
+    const fits = bytes <= bytesLeft && (isType || attributes.size < ATTRIBUTES_MAX)
+    isTruncated ||= !fits
+    if (!fits) continue
+    bytesLeft -= bytes
     const name = isType ? 'datacontenttype' : key.slice(3)
     const text = header.value && textOf(header.value)
     if (typeof text === 'string' && !faultOf(name, text)) attributes.set(name, text)
   }
-  if (!isEnvelope(attributes.get('datacontenttype'))) return { attributes, data: value }
+  if (!isEnvelope(attributes.get('datacontenttype'))) return { attributes, data: value, isTruncated }
   try {
-    if (value && value.length <= PARSED_BYTES_MAX) return parseStructured(value)
+    if (value && value.length > PARSED_BYTES_MAX) isTruncated = true
+    else if (value) return { ...parseStructured(value), isTruncated: false }
   } catch {
     // It only claims to be an event.
   }
   attributes.delete('datacontenttype')
-  return { attributes, data: value }
+  return { attributes, data: value, isTruncated }
 }
 
 /**

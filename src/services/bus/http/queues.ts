@@ -235,7 +235,7 @@ async function* responsePiecesOf(
     const lockMs = Math.max(0, Math.floor(untilMs - host.clock.mono()))
     const fields = JSON.stringify({ receipt, topic, partition, offset, deliveryCount, lockMs })
     text += `${index > 0 ? ',' : ''}${fields.slice(0, -1)},"event":`
-    for (const piece of structuredPiecesOf(eventOf(source, record))) {
+    for (const piece of structuredPiecesOf(eventOf(source, record, host.logger))) {
       text += piece
       if (piece === '') await host.turnBudget.pause()
       if (text.length < PIECE_BYTES) continue

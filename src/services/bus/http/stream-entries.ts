@@ -8,6 +8,7 @@
  */
 
 import type { TurnBudget } from '../../../base/clock.ts'
+import type { Logger } from '../../../base/logger.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { Reader } from '../../../client/reader.ts'
 import type { BatchRecord } from '../../../protocol/record.ts'
@@ -77,7 +78,7 @@ export class RunReader {
   }
 
   /** A large event gets its JSON only if that is no longer than `keptLength`. */
-  async *runs(budget: TurnBudget, keptLength = () => 0): AsyncGenerator<Run, void> {
+  async *runs(budget: TurnBudget, logger: Logger, keptLength = () => 0): AsyncGenerator<Run, void> {
     const topic = this.#topic
     let { topicId, offsets } = this.#from
     for await (const { partition, records, logStartOffset, nextOffset } of this.#reader.batches()) {
@@ -91,7 +92,7 @@ export class RunReader {
         const entries: Entry[] = []
         let bytes = 0
         for (; index < records.length && bytes < RUN_BYTES; index++) {
-          const event = eventOf({ topic, topicId, partition }, records[index]!)
+          const event = eventOf({ topic, topicId, partition }, records[index]!, logger)
           const json = isLargeEvent(event)
             ? await renderWithin(keptLength(), event, budget)
             : structuredOf(event)

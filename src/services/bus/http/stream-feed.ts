@@ -100,7 +100,7 @@ export class Feed {
     const { bus, topic } = this.#options
     this.#reader = new RunReader(client, memory, topic, this.#pending.at(-1)?.after ?? this.head)
     const keptLength = () => Math.max(2 * RUN_BYTES, this.#options.windowBytes() / 2)
-    for await (const run of this.#reader.runs(bus.host.turnBudget, keptLength)) {
+    for await (const run of this.#reader.runs(bus.host.turnBudget, bus.host.logger, keptLength)) {
       // The window always keeps its newest chunk, and a batch of a few kilobytes can hold a huge event.
       if (run.bytes > 2 * RUN_BYTES && sizeOf(run) > this.#options.windowBytes()) return
       this.#pending.push(run)

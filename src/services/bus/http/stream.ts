@@ -217,7 +217,7 @@ export class Stream {
     }
     const timer = clock.after(CATCH_UP_MS, expire, 'stream-catch-up')
     try {
-      for await (const run of reader.runs(turnBudget)) {
+      for await (const run of reader.runs(turnBudget, this.#call.host.logger)) {
         const frames = framePiecesOf(await this.#select(run.entries), this.#position, run.after)
         this.#position = run.after
         for (const piece of frames) {

@@ -6,6 +6,7 @@ import { type BusClient, BusScene } from '../../../../test/support/bus-scene.ts'
 import type { SceneOptions } from '../../../../test/support/console-scene.ts'
 import { basicLogin } from '../../../../test/support/console-users.ts'
 import { hitsOf } from '../../../../test/support/limit-hits.ts'
+import { silentLogger } from '../../../base/logger.ts'
 import { alterConfigs } from '../../../client/admin/configs.ts'
 import { Place, requireOffsets } from '../../../client/offsets.ts'
 import { Reader } from '../../../client/reader.ts'
@@ -93,7 +94,9 @@ test('a mirror copies a prefix, and then each change: a delete and an expired le
     await scene.cluster.pause(100)
     expect(await changesIn(scene)).toEqual(['app/a=v', 'app/b=v', 'app/c=', 'app/a deleted', 'app/c deleted'])
     const place = { topic: 'keys', topicId: '', partition: 0 }
-    const events = (await recordsIn(scene)).map(one => Object.fromEntries(eventOf(place, one).attributes))
+    const events = (await recordsIn(scene)).map(one =>
+      Object.fromEntries(eventOf(place, one, silentLogger).attributes),
+    )
     expect(events[0]).toMatchObject({ type: 'loggerhead.kv.put', revision: '3', createrevision: '2' })
     expect(events[4]).toMatchObject({ type: 'loggerhead.kv.delete', revision: '9', subject: 'app/c' })
     const metrics = await scene.cluster.brokers.get(1)!.metrics()

@@ -62,11 +62,11 @@ export class Courier {
     attempt: number,
     timeoutMs = this.#timeoutMs,
   ): Promise<SinkResponse> {
-    const { clock, turnBudget } = this.#bus.host
+    const { clock, logger, turnBudget } = this.#bus.host
     const { spec, secret, oldSecret } = this.#definition
     const sink = this.#sink
     if (payloadBytesOf(record) > PIECE_BYTES) await turnBudget.yield()
-    const event = eventOf(place, record)
+    const event = eventOf(place, record, logger)
     const { topic, topicId, partition } = place
     const { offset } = record
     const [timeMs, beganMs] = [clock.wall(), clock.mono()]

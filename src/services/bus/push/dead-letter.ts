@@ -8,6 +8,7 @@
  */
 import type { OutgoingRecord } from '../../../client/producer.ts'
 import type { BatchRecord } from '../../../protocol/record.ts'
+import { storedHeadersOf } from '../events/cloud-event.ts'
 import type { PlacedRecord, Retry } from './cursor.ts'
 
 const PREFIX = '__dlq.errors.'
@@ -45,7 +46,12 @@ export function deadLetterOf(
   }
   const added = NAMES.map(name => ({ key: PREFIX + name, value: String(fields[name]) }))
   // With the time of the original, retention could delete the dead letter at once.
-  return { key: record.key, value: record.value, headers: [...record.headers, ...added], timestamp: nowMs }
+  return {
+    key: record.key,
+    value: record.value,
+    headers: [...storedHeadersOf(record), ...added],
+    timestamp: nowMs,
+  }
 }
 
 /** Returns the original of a dead letter, or undefined if the record is no dead letter of this group. */
@@ -68,7 +74,7 @@ export function originalOf(letter: BatchRecord, group: string): PlacedRecord | u
   const headers = letter.headers.slice(0, -NAMES.length)
   return {
     place: { topic: fields.topic, topicId: fields['topic.id'], partition },
-    record: { offset, timestamp, key: letter.key, value: letter.value, headers },
+    record: { ...letter, offset, timestamp, headers },
   }
 }
 

@@ -118,7 +118,7 @@ export class Intake implements FeedTarget {
       })
     if (filters.length === 0) return records.map(record => ({ place: cursor, record }))
     const verdicts = await new Filter(filters, this.#resources.thread).test(
-      records.map(one => eventOf(cursor, one)),
+      records.map(one => eventOf(cursor, one, this.#bus.host.logger)),
     )
     ledger.counts.filterErrors += verdicts.filter(verdict => verdict === undefined).length
     // One chosen record would otherwise keep the memory of its whole fetch.

@@ -9,7 +9,7 @@
  */
 import type { TurnBudget } from '../../../base/clock.ts'
 import { type BatchRecord, buildBatch, readRecords } from '../../../protocol/record.ts'
-import type { RecordPlace } from '../events/cloud-event.ts'
+import { type RecordPlace, storedHeadersOf } from '../events/cloud-event.ts'
 import type { Change, Store } from '../state/store.ts'
 import { type Cursor, cursorOf, positionOf, type Retry, retryIdOf, type Source, type Task } from './cursor.ts'
 import type { Delivery } from './delivery.ts'
@@ -133,5 +133,6 @@ function changeOf(task: Task): Change {
   const { cursorId, offset, timestamp, bytes, attempts, dueAt, verdict } = task
   const place = { topic: task.place.topic, topicId: task.place.topicId, partition: task.place.partition }
   const fields: Retry = { cursorId, offset, place, timestamp, bytes, attempts, dueAt, verdict }
-  return { item: RETRY + retryIdOf(task), fields, payload: buildBatch([task.record!]) }
+  const payload = buildBatch([{ ...task.record!, headers: storedHeadersOf(task.record!) }])
+  return { item: RETRY + retryIdOf(task), fields, payload }
 }

@@ -408,8 +408,41 @@ test('subscriptions and queues read only the last 1,000 headers of a record', ()
       from: 'earliest',
     })
     await cluster.pause(100)
-    for (const { early, late } of [JSON.parse(scene.bodies[0]!), json.deliveries[0].event])
-      expect([early, late]).toEqual([undefined, 'x'])
+    for (const { early, late, loggerheadtruncated } of [
+      JSON.parse(scene.bodies[0]!),
+      json.deliveries[0].event,
+    ])
+      expect([early, late, loggerheadtruncated]).toEqual([undefined, 'x', 'true'])
+  }))
+
+test('a record whose headers are left out is marked in each attempt and after a redrive, and health warns', () =>
+  PushScene.play(async scene => {
+    const { cluster } = scene
+    scene.respond = () => 500
+    await scene.put({ format: 'structured', retry: ['1m'], filters: [{ exact: { partitionkey: 'wanted' } }] })
+    const headers = Array(1_001).fill({ key: '', value: 'x' })
+    await cluster.client.requireTopic('orders')
+    const producer = new Producer(cluster.client)
+    const send = async (key: string) => {
+      await producer.send('orders', {
+        key: Buffer.from(key),
+        value: null,
+        headers,
+        timestamp: 0,
+        partition: 0,
+      })
+      await producer.flush()
+      await cluster.pause(2_000)
+    }
+    await send('refused')
+    const reason = expect.stringContaining('offset 0 of orders-0')
+    expect(cluster.brokers.get(1)!.health()).toContainEqual({ name: 'truncated events', ok: true, reason })
+    await send('wanted')
+    await scene.post('retry')
+    await cluster.pause(2_000)
+    await scene.post('redrive', {})
+    await cluster.pause(2_000)
+    expect(scene.bodies.map(body => JSON.parse(body).loggerheadtruncated)).toEqual(['true', 'true', 'true'])
   }))
 
 test('subscriptions and queues render a large event in steps', () =>
