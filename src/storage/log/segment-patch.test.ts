@@ -71,6 +71,16 @@ test('the active segment is closed for the patch, and the log goes on after a po
   expect(log.endOffset).toBe(6)
 })
 
+test('a patch whose copy has no room is refused before it fills the disk', async () => {
+  const { one, good, flip, whole } = await openFive()
+  flip(1)
+  const { totalBytes, availableBytes } = await one.disk.space('/')
+  one.disk.quotaBytes = totalBytes - availableBytes + whole.length - 1
+  await expect(patchFirst(one, good)).rejects.toThrow(`its copy needs ${whole.length} bytes`)
+  one.disk.quotaBytes = totalBytes
+  expect(await patchFirst(one, good)).toEqual({ batches: 1 })
+})
+
 test('a file that the disk cannot read is fetched', async () => {
   const { one, path, good, whole } = await openFive()
   one.disk.fail({ on: 'read', path: /0\.log$/, code: 'EIO', times: 3 })

@@ -101,6 +101,7 @@ class SegmentPatch {
       if (this.#segment === log.active) log.roll()
       if (log.durableEnd < this.#segment.endOffset!) return failure('busy')
       await log.sync() // after a crash, the old file may be the one that remains
+      await this.#requireRoom()
       try {
         return await this.#replace()
       } finally {
@@ -198,6 +199,14 @@ class SegmentPatch {
       visit: ({ buffer, at }) => batches.push(buffer.subarray(at, at + batchBytesOf(buffer, at))),
     })
     return batches
+  }
+
+  /** Otherwise each attempt would take the last bytes of the disk, which deletions need. */
+  async #requireRoom(): Promise<void> {
+    const { sizeBytes } = this.#segment
+    const space = await this.#environment.disk.space(this.#log.root).catch(() => undefined)
+    if (space && space.availableBytes < sizeBytes)
+      throw new Error(`its copy needs ${sizeBytes} bytes, and only ${space.availableBytes} are free`)
   }
 
   #requirePresent(): void {
