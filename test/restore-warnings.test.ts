@@ -5,11 +5,13 @@
  */
 import { expect, test } from 'vitest'
 import { restoreCluster } from '../src/cli/restore/restore.ts'
+import { alterConfigs } from '../src/client/admin/configs.ts'
 import { commitOffsets, fetchCommitted } from '../src/client/group-offsets.ts'
 import { TransactionalProducer } from '../src/client/records/transactional-producer.ts'
 import { isRecentlyRestored } from '../src/cluster/metadata/recent-restore.ts'
 import { ErrorCode } from '../src/protocol/errors.ts'
 import { Fetch } from '../src/protocol/messages/fetch.ts'
+import { repairCopy } from '../src/storage/directory/restore-copy.ts'
 import { ConsumerMember, QueueMember } from './support/heartbeat-member.ts'
 import { backUpHost, type KeptBackup, restoreHost, snapshotOf } from './support/simulated-restore.ts'
 import { TierScene } from './support/tier-scene.ts'
@@ -61,6 +63,10 @@ test.for(['backup', 'bucket'])('health names the groups without a position after
     expect(await warningAfter('members')).toContain('"members"')
     await (await new QueueMember(client, 'workers', 'bob', 'orders').settle(2)).fetch(5, 1_000)
     expect(reasonOf(scene, 'new queues')).toContain('workers')
+    const latest = { operation: 'set', name: 'share.auto.offset.reset', value: 'latest' } as const
+    await alterConfigs(client, { type: 'group', name: 'tailing' }, [latest])
+    await (await new QueueMember(client, 'tailing', 'eve', 'orders').settle(2)).fetch(5, 1_000)
+    expect(reasonOf(scene, 'new queues')).toMatch(/tailing.*after a restore/)
     const isRecentAfter = (days: number) =>
       isRecentlyRestored(scene.nodeOf(1).metadata, 'orders', 0, client.clock.wall() + days * 86_400_000)
     expect([6, 8].map(isRecentAfter)).toEqual([true, false])
@@ -117,4 +123,17 @@ test('health warns about the copy of a running broker, but not about a backup', 
     expect(reasonOf(scene, 'live copy')).toBeUndefined()
     await restore(scene, await snapshotOf(scene.cluster.hosts.get(1)!.disk, ['/data']))
     expect(reasonOf(scene, 'live copy')).toContain('may lack keys')
+  }))
+
+test('health warns about the copy of a running broker after a repair too, until the next start', () =>
+  play(async scene => {
+    const { cluster } = scene
+    const host = cluster.hosts.get(1)!
+    await restoreHost(host, await snapshotOf(host.disk, ['/data']))
+    await repairCopy({ ...host.boot(), root: '/data', isSurelyCopy: false })
+    const broker = await cluster.start(1)
+    expect(reasonOf(scene, 'live copy')).toContain('may lack keys')
+    await broker.close()
+    await cluster.start(1)
+    expect(reasonOf(scene, 'live copy')).toBeUndefined()
   }))

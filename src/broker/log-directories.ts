@@ -8,7 +8,7 @@ import { ClusterId } from '../cluster/links/cluster-id.ts'
 import type { LevelRange } from '../cluster/metadata/feature-level.ts'
 import { type DataFolder, openDataFolders, storeCluster } from '../storage/directory/data-folder.ts'
 import { LogDirectory, type LogDirectoryOptions } from '../storage/directory/log-directory.ts'
-import { restoreIfCopied } from '../storage/directory/restore-copy.ts'
+import { restoreIfCopied, warnOfLiveCopy } from '../storage/directory/restore-copy.ts'
 import { syncCopy } from '../storage/directory/sync-copy.ts'
 import { rolesOf } from './cluster-options.ts'
 import { openFilesMaxOf } from './connections/descriptors.ts'
@@ -127,7 +127,9 @@ export async function openDirectories(
         onOffline,
       }),
     )
-    if (directories.at(-1)!.rollback.isCopy) await syncCopy(disk, root)
+    const { isCopy, wasLive } = directories.at(-1)!.rollback
+    if (wasLive) warnOfLiveCopy(root, 'it has been repaired', logger)
+    if (isCopy) await syncCopy(disk, root)
   }
   return directories
 }

@@ -40,6 +40,8 @@ export interface QueueWorld {
   readonly deadLetters: DeadLetters
   /** Counts the delivered and unfinished records of all queues. */
   addUnfinished(records: number): void
+  /** Returns whether a group may have lost its position in a partition through a restore. */
+  isRecentlyRestored(partition: Partition): boolean
   onEnd(queue: Queue): void
 }
 
@@ -276,11 +278,16 @@ export class Queue implements Sleeper, LetterSource {
         const startOffset = await firstOffsetOf(this.partition, this.settings, clock.wall())
         state = { startOffset, deliveryCompleteCount: 0, stateBatches: [] }
         await states.call('write', this.#key, { ...state, ...epochs })
-        if (this.settings.isResetByDefault && startOffset > this.partition.logStartOffset) {
+        const { isResetByDefault } = this.settings
+        const skips = startOffset > this.partition.logStartOffset
+        if (skips && (isResetByDefault || this.#world.isRecentlyRestored(this.partition))) {
+          const why = isResetByDefault
+            ? 'share.auto.offset.reset is not set'
+            : 'it has no position after a restore'
           const remedy = 'To deliver them, stop its members, and run `loggerhead group seek --to start`'
           this.#warn(
             { event: 'share-backlog-skipped' },
-            `skips the records below ${startOffset}, because share.auto.offset.reset is not set. ${remedy}`,
+            `skips the records below ${startOffset}, because ${why}. ${remedy}`,
           )
         }
       }

@@ -8,6 +8,7 @@ import { setNewest } from '../../base/collections/bounded-map.ts'
 import { type Owner, OwnerQuota } from '../../base/owner-quota.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { ConfigResource } from '../../cluster/metadata/metadata.ts'
+import { isRecentlyRestored } from '../../cluster/metadata/recent-restore.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import { Deadlines } from '../../coordinator/deadlines.ts'
 import { KafkaError, LimitError } from '../../protocol/errors.ts'
@@ -62,6 +63,8 @@ export class Queues {
       deadLetters,
       deadlines,
       addUnfinished: records => this.#addUnfinished(records),
+      isRecentlyRestored: ({ topic, index }) =>
+        isRecentlyRestored(cluster.metadata, topic, index, clock.wall()),
       onEnd: one => this.#remove(one),
     }
     const resign = (partition: Partition) => this.#endAll(partition, new KafkaError('NOT_LEADER_OR_FOLLOWER'))

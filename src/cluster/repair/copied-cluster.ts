@@ -53,6 +53,6 @@ export function doubtAbout({ log, holder }: Pick<OpenMetadata, 'log' | 'holder'>
 /** Ends the note. If a checkpoint fails, the next start takes the folder for a copy again. */
 export async function forgetCopy(directories: readonly LogDirectory[]): Promise<void> {
   const copies = directories.filter(({ rollback }) => rollback.isCopy)
-  for (const { rollback } of copies) rollback.isCopy = undefined
+  for (const { rollback } of copies) rollback.isCopy = rollback.wasLive = undefined
   await Promise.allSettled(copies.map(directory => directory.checkpoint()))
 }

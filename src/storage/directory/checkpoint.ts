@@ -21,6 +21,8 @@ const VERSION = 1
 export interface RollbackState {
   /** True if another folder may go on with the same history, and no broker has started on this one since. */
   isCopy?: boolean | undefined
+  /** True if, in addition, `loggerhead repair` has found that it was copied while its broker ran. */
+  wasLive?: boolean | undefined
   /** True if the directory may lack replicas altogether, because it is older than what it has confirmed. */
   isPending?: boolean | undefined
   /** Grows with each rollback that was noticed, so that other brokers do not report the same one again. */

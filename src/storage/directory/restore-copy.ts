@@ -60,8 +60,7 @@ const OFFSET_DELTA_MAX = 0x7fff_ffff
 export async function restoreIfCopied(offline: OfflineDirectory, logger: Logger): Promise<void> {
   const { disk, root, identity } = offline
   if (!(await isLiveCopy(disk, root, identity))) return
-  const found = `${root} was copied while its broker ran: all of it is read. Its files are from different moments, so transactions may be incomplete, and compacted topics may lack keys`
-  logger.warn({ event: 'copy-found', directory: root }, found)
+  warnOfLiveCopy(root, 'all of it is read', logger)
   for (const { name, missing } of await restoreCopy(offline)) {
     if (missing.length === 0) continue
     const text = `${name} lacks ${describeRanges(missing)}`
@@ -71,6 +70,12 @@ export async function restoreIfCopied(offline: OfflineDirectory, logger: Logger)
     const text = `records that follow missing ones are kept in ${root}/${REMAINS_FOLDER}, but not served`
     logger.warn({ event: 'copy-remains', directory: root }, text)
   }
+}
+
+/** Logs what such a copy may lack without a trace. Health shows this event. */
+export function warnOfLiveCopy(root: string, state: string, logger: Logger): void {
+  const text = `${root} was copied while its broker ran: ${state}. Its files are from different moments, so transactions may be incomplete, and compacted topics may lack keys`
+  logger.warn({ event: 'copy-found', directory: root }, text)
 }
 
 /**
@@ -90,8 +95,9 @@ export async function repairCopy({
   const lock = await disk.lock(root, 'loggerhead repair')
   try {
     const identity = await requireIdentity(disk, root)
-    if (!isSurelyCopy && !(await isLiveCopy(disk, root, identity))) return undefined
-    const partitions = await restoreCopy({ disk, clock, root, identity })
+    const wasLive = await isLiveCopy(disk, root, identity)
+    if (!isSurelyCopy && !wasLive) return undefined
+    const partitions = await restoreCopy({ disk, clock, root, identity }, { wasLive })
     const remains = `${root}/${REMAINS_FOLDER}`
     return { partitions, remains: (await disk.exists(remains)) ? remains : undefined }
   } finally {
@@ -104,6 +110,8 @@ export interface RestoreOptions {
   onPartition?: (folder: string) => void
   /** True if each guard was copied together with its segment. A difference is then damage. */
   keepsGuards?: boolean
+  /** True if the next start shall warn that the directory was copied while its broker ran. */
+  wasLive?: boolean
 }
 
 /**
@@ -112,7 +120,7 @@ export interface RestoreOptions {
  */
 export async function restoreCopy(
   offline: OfflineDirectory,
-  { onPartition = () => {}, keepsGuards = false }: RestoreOptions = {},
+  { onPartition = () => {}, keepsGuards = false, wasLive = false }: RestoreOptions = {},
 ): Promise<RestoredPartition[]> {
   const { disk, root } = offline
   // Removes the key-value engines, because the next start rebuilds them from the logs.
@@ -127,6 +135,7 @@ export async function restoreCopy(
     }
     directory.rollback.isPending = true
     directory.rollback.isCopy = true
+    if (wasLive) directory.rollback.wasLive = true
     await directory.start()
     return Promise.all(
       logs.map(async log => {
@@ -148,7 +157,7 @@ export async function restoreCopy(
  */
 async function settleAll(
   { disk, clock, root, identity }: OfflineDirectory,
-  { onPartition, keepsGuards }: Required<RestoreOptions>,
+  { onPartition, keepsGuards }: Required<Omit<RestoreOptions, 'wasLive'>>,
 ): Promise<Map<string, CopiedLog>> {
   const checkpoint = await readCheckpoint(disk, root)
   const copiedAtMs = checkpoint?.timeMs ?? clock.wall()
