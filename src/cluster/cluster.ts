@@ -433,6 +433,7 @@ export class Cluster {
         ...one,
         isDrained: drained.includes(one.nodeId),
       })),
+      isLeftOut: nodeId => this.assignments.isLeftOut(nodeId),
       directoryOn: nodeId =>
         nodeId === this.nodeId ? this.partitions.place(this.isCordoned) : elsewhere(nodeId),
     }

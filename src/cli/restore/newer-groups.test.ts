@@ -1,10 +1,10 @@
 /** @module-tag system */
 import { expect, test } from 'vitest'
 import { ConsumerMember, QueueMember } from '../../../test/support/heartbeat-member.ts'
-import { backUpHost, restoreHost } from '../../../test/support/simulated-restore.ts'
+import { backUpHost, recoverPartitions, restoreHost } from '../../../test/support/simulated-restore.ts'
 import { TierScene } from '../../../test/support/tier-scene.ts'
 import { commitOffsets, fetchCommitted } from '../../client/group-offsets.ts'
-import { alterShareOffsets } from '../../client/share/share-offsets.ts'
+import { alterShareOffsets, fetchShareOffsets } from '../../client/share/share-offsets.ts'
 import { findOriginal, placeNewerGroups } from './newer-groups.ts'
 
 const settings = {
@@ -51,4 +51,33 @@ test('groups that are newer than a backup go on at the snapshot, and the others 
       expect(deliveries).toEqual({ 2: 1 })
     },
     { settings },
+  ))
+
+test('new topics and the first queue wait for the other brokers, and need no second recovery', () =>
+  TierScene.play(
+    async scene => {
+      const { cluster } = scene
+      const { client } = cluster
+      await scene.createTopic('orders')
+      await commitOffsets(client, 'old', at('orders', 0))
+      const backup = await backUpHost(cluster.hosts.get(1)!, ['/data'])
+      await scene.upload('orders', 'a', 'b')
+      await alterShareOffsets(client, 'workers', at('orders', 1))
+      await cluster.pause(2_500)
+      for (const host of cluster.hosts.values()) host.loseDisk()
+      await restoreHost(cluster.hosts.get(1)!, backup)
+      await cluster.start(1)
+      while (await recoverPartitions(client)) await cluster.pause(500)
+
+      const snapshot = (await findOriginal(client, scene.bucket.open({ prefix: 'history' })))!
+      await expect(scene.createTopic('new')).rejects.toThrow('recovered without broker')
+      await expect(placeNewerGroups(client, snapshot)).rejects.toThrow(/workers .*start all brokers/)
+      await cluster.start(2)
+      await scene.createTopic('new')
+      await cluster.start(3)
+      await scene.produce('new', ['record'])
+      await placeNewerGroups(client, snapshot)
+      expect(await fetchShareOffsets(client, 'workers')).toMatchObject([{ offset: 1 }])
+    },
+    { settings, brokers: 3 },
   ))

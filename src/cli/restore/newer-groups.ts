@@ -9,9 +9,11 @@
  */
 import type { ObjectStore } from '../../base/objects/object-store.ts'
 import { partitionsOf } from '../../client/cluster-view.ts'
+import { ConnectionError } from '../../client/connection-error.ts'
 import { offsetsOfGroup } from '../../client/groups.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
 import { type Bounds, readBounds } from '../../client/offsets.ts'
+import { isTemporary } from '../../client/retry.ts'
 import { byTopic, keyOf } from '../../client/topic-partition.ts'
 import { JUMP_OFFSETS_MIN } from '../../cluster/partitions/offset-jump.ts'
 import { KafkaError } from '../../protocol/errors.ts'
@@ -43,7 +45,10 @@ export async function findOriginal(
   return undefined
 }
 
-/** Returns sentences about the groups that have got positions, and about those that could not. */
+/**
+ * Returns sentences about the groups that have got positions, and about those that could not. Throws
+ * `InputError` if a coordinator is not available, because there is no second try after the adoption.
+ */
 export async function placeNewerGroups(client: KafkaClient, snapshot: ClusterSnapshot): Promise<string[]> {
   const lines: string[] = []
   const partitions = partitionsOf(await client.refresh(snapshot.topics.map(({ name }) => name)))
@@ -81,6 +86,10 @@ export async function placeNewerGroups(client: KafkaClient, snapshot: ClusterSna
         )
         placed.push(group)
       } catch (error) {
+        if (error instanceof ConnectionError || isTemporary(error))
+          throw new InputError(
+            `nothing was adopted, because the group ${group} cannot get its offsets now (${(error as Error).message}): start all brokers, see loggerhead cluster health, and run this command again`,
+          )
         if (!(error instanceof KafkaError || error instanceof InputError)) throw error
         const why = error instanceof KafkaError ? error.message : 'it has members'
         lines.push(

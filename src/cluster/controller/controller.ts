@@ -71,6 +71,8 @@ export interface ControllerSettings {
 /** The brokers that can get new replicas. At least one can be reached: this one. */
 export interface Placement {
   readonly brokers: readonly PlaceableBroker[]
+  /** Returns whether a forced recovery has left a broker out, and it has not come back. */
+  isLeftOut?(nodeId: number): boolean
   /** Chooses the log directory for the next replica on a broker, and returns the directory's id. */
   directoryOn(nodeId: number): string
 }
@@ -380,6 +382,13 @@ function addPartition(
   place: Placement,
   placedBy: number,
 ): MetadataChange {
+  // They return with empty folders, so their replicas would count as lost, and never elect a leader.
+  const leftOut = nodes.filter(nodeId => place.isLeftOut?.(nodeId))
+  if (leftOut.length * 2 >= nodes.length)
+    throw new KafkaError(
+      'INVALID_REPLICATION_FACTOR',
+      `Unable to replicate the partition ${nodes.length} time(s): the cluster was recovered without broker ${leftOut.join(', ')}. Start the missing brokers first, or ask for fewer replicas.`,
+    )
   const replicas = nodes.map(nodeId => ({ nodeId, directoryId: place.directoryOn(nodeId) }))
   return { type: 'partition', topicId, index, value: newPartition(replicas, placedBy) }
 }

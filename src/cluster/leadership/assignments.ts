@@ -160,6 +160,11 @@ export class Assignments {
     return canBegin ? { ...place, brokers } : place
   }
 
+  /** Returns whether a forced recovery has left a broker out, and it has not come back. */
+  isLeftOut(nodeId: number): boolean {
+    return this.#voters?.isLeftOut(nodeId) ?? false
+  }
+
   /** Continues the moves that were in progress when this broker started. */
   start(): void {
     this.#reassignments?.watch()

@@ -39,7 +39,7 @@ import {
   type PartitionImage,
   type ReplicaImage,
 } from '../metadata/metadata-records.ts'
-import type { ReplicaId, Voters } from '../raft/voters.ts'
+import { FORCED_STEP, type ReplicaId, type Voters } from '../raft/voters.ts'
 import type { Replica } from '../replica/replica.ts'
 import { nodeOf } from '../replica/replica-id.ts'
 import { directoryOf, metadataReplicaId, type Quorum } from './quorum.ts'
@@ -122,6 +122,13 @@ export class MetadataVoters {
   nameOf(nodeId: number): ReplicaId | undefined {
     const { nodeId: own, replica, quorum } = this.#options
     return nodeId === own ? replica.id : quorum.introduced.get(nodeId)?.replica
+  }
+
+  /** Returns whether a node is away, and has had no replica of the metadata log since a forced recovery. */
+  isLeftOut(nodeId: number): boolean {
+    const { version, members, learners } = this.#options.replica.voters
+    if (version < FORCED_STEP || this.nameOf(nodeId) !== undefined) return false
+    return ![...members, ...learners].some(id => nodeOf(id) === nodeId)
   }
 
   /** Returns whether the replica of a node could vote now. Only the controller knows that. */
