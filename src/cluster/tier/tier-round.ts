@@ -202,6 +202,8 @@ export class TierRound {
   }
 
   async #expire(record: TierRecord, parts: readonly Expirable[]): Promise<void> {
+    // A copy has the retention of its backup, and an adoption would not bring back what that has deleted.
+    if (this.#context.cluster.tierRecords.awaitsAdoption) return
     const { log } = this.#partition
     const to = await findStart(log, record, parts, this.#context.time.ageOf)
     const from = this.#tier.startOffset

@@ -13,6 +13,7 @@ import { printResult } from '../../output/results.ts'
 import { partitionsText, tableLines } from '../../output/table.ts'
 import { withOwnCommand } from '../../own-command.ts'
 import { findOriginal, placeNewerGroups } from '../../restore/newer-groups.ts'
+import { findNewerSettings } from '../../restore/newer-settings.ts'
 import type { Terminal } from '../../terminal.ts'
 import { storeOfCluster, withStore } from './store-options.ts'
 
@@ -28,9 +29,11 @@ const WARNING = [
 ]
 const FORCE_WARNING = 'With --force, records are deleted for good if the brokers and the bucket disagree.'
 const DISCARD_WARNING = 'With --discard, all records that the other cluster has uploaded are deleted.'
+const OLDER_SETTINGS =
+  "Some topics have other settings than in the original's last snapshot, and would leave out or delete records of the bucket. To keep these records, first run:"
 const DONE = [
   'This cluster writes to its bucket now.',
-  'Topics that are newer than the copy are only in the bucket: see loggerhead remote list, and get them with loggerhead remote restore --topic NAME',
+  'Topics and partitions that are newer than the copy are only in the bucket: see loggerhead remote list, and get them with loggerhead remote restore --topic NAME, or also --as NEW if the topic exists',
   'A group that is in neither the copy nor the last snapshot has no offsets, and by default skips all records: place it with loggerhead group seek',
 ]
 const REFUSED = [
@@ -59,10 +62,16 @@ async function adopt(client: KafkaClient, terminal: Terminal, options: AdoptOpti
   const snapshot = await findSnapshot(client, options).catch(error => {
     if (!(error instanceof InputError || error instanceof KafkaError)) throw error
     terminal.note(
-      `warning: groups that are newer than the copy get no offsets, because this command cannot read the store: ${error.message}. It takes the keys from the environment, or from --config FILE`,
+      `warning: groups that are newer than the copy get no offsets, and older settings of topics may delete records, because this command cannot read the store: ${error.message}. It takes the keys from the environment, or from --config FILE`,
     )
     return undefined
   })
+  const commands = snapshot ? await findNewerSettings(client, snapshot) : []
+  if (commands.length > 0) {
+    for (const line of [OLDER_SETTINGS, ...commands]) terminal.note(withOwnCommand(line, terminal.command))
+    if (!options.force)
+      throw new InputError('nothing was adopted: change these settings, and run this command again')
+  }
   if (!(await isConfirmed(terminal, options, warning, 'Is the original gone?'))) return
   for (const line of snapshot ? await placeNewerGroups(client, snapshot) : [])
     terminal.note(withOwnCommand(line, terminal.command))
