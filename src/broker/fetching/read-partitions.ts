@@ -25,6 +25,7 @@ import { type BrokerContext, memoryOf, type RequestContext } from '../context.ts
 import { requireTopicIdRight, requireTopicRight } from '../requests/access.ts'
 import { currentLeaderOf } from '../requests/current-leader.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
+import { SERVICE_LISTENER } from '../settings/listeners.ts'
 import { consumableSlice } from './consumable-slice.ts'
 import type { SessionPartition } from './fetch-sessions.ts'
 import { readIsolated } from './read-committed.ts'
@@ -203,19 +204,26 @@ function readOne(
     if (obstacle) return withoutRecords(wanted, { ...result, ...obstacle }, traffic)
     const offset = broker.gaps?.skip(source, fetchOffset) ?? fetchOffset
     const reading = readIsolated(source, offset, bytesMax, isolationLevel, needsOne)
-    if (!isPromise(reading)) return withRecords(wanted, source, result, consumableSlice(reading, offset))
+    if (!isPromise(reading)) return withRecords(wanted, source, result, sliceFor(context, reading, offset))
     // Compaction may have left nothing in the bucket. The client then gets the first records of the log.
     const skipGap = (slice: PartitionSlice) =>
       slice.bytes === 0 && slice.nextOffset > offset
         ? readIsolated(source, slice.nextOffset, bytesMax, isolationLevel, needsOne)
         : slice
     return (source.tier ? reading.then(skipGap) : reading).then(
-      slice => withRecords(wanted, source, result, consumableSlice(slice, offset)),
+      slice => withRecords(wanted, source, result, sliceFor(context, slice, offset)),
       error => withoutRecords(wanted, resultOfError(error, wanted, isFollower, context), traffic),
     )
   } catch (error) {
     return withoutRecords(wanted, resultOfError(error, wanted, isFollower, context), traffic)
   }
+}
+
+/** Services get aborted records as from Kafka: their client can skip them, and the console shows them. */
+function sliceFor({ session }: RequestContext, slice: PartitionSlice, offset: number): PartitionSlice {
+  const { aborted } = slice
+  if (!aborted?.length || session.listenerName !== SERVICE_LISTENER) return consumableSlice(slice, offset)
+  return { ...consumableSlice({ ...slice, aborted: [] }, offset), aborted }
 }
 
 function withRecords(
