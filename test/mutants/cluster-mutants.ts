@@ -8,7 +8,7 @@ export const clusterMutants: readonly Mutant[] = [
   {
     breaks: 'a leader does not ask whether it was replaced before it answers a read',
     file: 'src/cluster/replica/replica.ts',
-    text: 'return byLease && this.#network!.hasReadLease(this) ? undefined : this.#network!.confirm(this, byLease)',
+    text: 'return byLease && network.hasReadLease(this) ? undefined : network.confirm(this, byLease)',
     instead: 'return undefined',
   },
   {

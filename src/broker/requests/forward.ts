@@ -51,8 +51,11 @@ export async function serveConfirmed(
   handle: () => Promise<AnyBody | null>,
 ): Promise<AnyBody | null> {
   const response = await handle()
+  const { cluster } = context.broker
+  // A request may outlast the leadership, for example one that removes this node from the voters.
+  if (!cluster.metadataLog.replica.isLeader) return response
   try {
-    await context.broker.cluster.confirmController()
+    await cluster.confirmController()
     return response
   } catch {
     return refuseAll(api, request, context, wireErrorOf(new KafkaError('NOT_CONTROLLER'), context.broker))

@@ -254,10 +254,8 @@ export class Partition {
     log.requireUsable()
     if (rules.isRestoring) throw beingRestored(this.topic)
     this.tier?.requireWritable()
-    if (acks === ALL && this.replica.isReplicated) {
-      this.replica.requireServing()
-      this.replica.followers?.requireInSync(rules.minInsyncReplicas)
-    }
+    this.replica.requireServing() // only the leader's state of a producer may refuse or acknowledge a batch
+    if (acks === ALL) this.replica.followers?.requireInSync(rules.minInsyncReplicas)
     const now = this.#clock.wall()
     if (checkBatch(records, 0, records.length, rules) !== records.length) {
       throw new KafkaError('INVALID_RECORD', 'a partition must be sent exactly one record batch')

@@ -1,9 +1,11 @@
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { pause } from '../../base/clock.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { decodeFrom } from '../../protocol/codec.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { AlterPartitionReassignments } from '../../protocol/messages/alter-partition-reassignments.ts'
 import { ListOffsets } from '../../protocol/messages/list-offsets.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { groupKey, openFrame } from '../links/peer-frame.ts'
@@ -68,6 +70,43 @@ test('a leader that is cut off reports no gap in the sequence of a producer, whi
       if (other !== leader) cluster.simulation.network.cut(`broker-${leader}`, `broker-${other}`)
     await expect(append(5)).rejects.toMatchObject({ error: 'NOT_LEADER_OR_FOLLOWER' })
   }))
+
+test('a follower confirms no read, and a broker that is not the controller does not pass for it', () =>
+  SimulatedCluster.play(async cluster => {
+    const nodeOf = (id: number) => cluster.brokers.get((id % 3) + 1)!.context.cluster
+    const { replica } = nodeOf(await createPartition(cluster)).partitions.require('t', 0)
+    const refusal = { error: 'NOT_LEADER_OR_FOLLOWER' }
+    await expect(async () => replica.confirm()).rejects.toMatchObject(refusal)
+    await expect(nodeOf(nodeOf(1).controllerId).confirmController()).rejects.toMatchObject(refusal)
+  }))
+
+test.each([
+  ['a follower', [1, 2, 3], 1],
+  ['the learner of a sole voter', [1], -1],
+])('%s judges no sequence, and acknowledges no duplicate', (_, replicas, acks) =>
+  SimulatedCluster.play(async cluster => {
+    const on = (id: number) => cluster.brokers.get(id)!.context.cluster.partitions.find('t', 0)
+    const append = async (id: number, baseSequence: number) => {
+      const records = [{ value: 'x', timestamp: cluster.client.clock.wall() }]
+      const batch = buildBatch(records, { producerId: 7, producerEpoch: 0, baseSequence })
+      await (await on(id)!.append(batch, null, acks)).done
+    }
+    await cluster.createTopic('t', [replicas])
+    await cluster.until(() => on(1)!.replica.isServing)
+    await append(1, 0)
+    const { disk, clock } = cluster.hosts.get(2)!
+    disk.fail({ on: ['write'], times: Infinity, wait: () => pause(clock, 100) })
+    const topics = [
+      { name: 't', partitions: [{ partitionIndex: 0, replicas: [...new Set([...replicas, 2])] }] },
+    ]
+    await cluster.ask(1, AlterPartitionReassignments, { topics, timeoutMs: 5_000 })
+    await cluster.until(() => on(2)?.log.producers.has(7) === true)
+    expect(on(2)!.replica.voters.members).toHaveLength(replicas.length)
+    expect(on(2)!.replica.isReplicated).toBe(true)
+    for (const sequence of [5, 0])
+      await expect(append(2, sequence)).rejects.toMatchObject({ error: 'NOT_LEADER_OR_FOLLOWER' })
+  }),
+)
 
 test('a leader that is cut off answers no read, even before it notices', () =>
   SimulatedCluster.play(async cluster => {

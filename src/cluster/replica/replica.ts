@@ -213,9 +213,10 @@ export class Replica {
     return this.#group.heldByAllEnd
   }
 
-  /** Whether other brokers have replicas too. */
+  /** Whether other brokers have voting replicas. */
   get isReplicated(): boolean {
-    return this.#group.voters.members.length > 1
+    const { members, learners } = this.#group.voters
+    return members.length > 1 || learners.includes(this.id)
   }
 
   /** True if this replica leads, and knows everything that is committed. Only then may it answer clients. */
@@ -383,12 +384,13 @@ export class Replica {
   /**
    * Returns a promise that resolves when this replica has led after the call, so that a read is not stale.
    * Returns undefined if nothing has to be waited for: the partition has no other replicas, or the caller
-   * wants to read by a lease, and there is one.
+   * wants to read by a lease, and there is one. On a replica that does not lead, the promise rejects.
    */
   confirm(wantsLease = false): Promise<void> | undefined {
-    if (this.#group.followers.size === 0) return undefined
+    const network = this.#network
+    if (!network || (this.isLeader && this.#group.followers.size === 0)) return undefined
     const byLease = wantsLease && this.hasReadLeases
-    return byLease && this.#network!.hasReadLease(this) ? undefined : this.#network!.confirm(this, byLease)
+    return byLease && network.hasReadLease(this) ? undefined : network.confirm(this, byLease)
   }
 
   /** Continues with a complete copy of the log in another directory. */
