@@ -131,15 +131,20 @@ async function answersInTime(broker: ObservedBroker, workload: Workload): Promis
   return problems
 }
 
-const stopMs = 15_000
+/** Longer than a stop waits for the responses to its last requests. */
+const blockedMs = 4_000
+const stopMs = 10_000
 
 async function stopStuck(broker: ObservedBroker, workload: Workload): Promise<string[]> {
   const problems: string[] = []
-  await stuckJournal(broker, 4_000)
+  // One deadline frees all writes. A delay for each would add up by the threads that happen to get them.
+  const fault = await stuckJournal(broker, 60_000)
   await sleep(300)
   const began = performance.now()
+  const freed = sleep(blockedMs).then(() => fault.end())
   const code = await broker.process.stop()
   const ms = Math.round(performance.now() - began)
+  await freed
   if (code !== 0) problems.push(`the broker exited with ${code}`)
   if (ms > stopMs) problems.push(`the stop took ${ms} ms`)
   workload.demand()
