@@ -12,7 +12,15 @@ import { deleteDropped } from '../../src/storage/remote/sweep.ts'
 import { ManualClock } from './manual-clock.ts'
 import { MemoryObjectStore } from './memory-object-store.ts'
 
-const ORIGIN = { clusterId: '', topic: 't', topicId: ZERO_UUID, partition: 0, partitionCount: 1, configs: [] }
+const ORIGIN = {
+  clusterId: '',
+  topic: 't',
+  topicId: ZERO_UUID,
+  partition: 0,
+  partitionCount: 1,
+  configs: [],
+  retention: [],
+}
 
 export class MemoryArchive {
   readonly clock = new ManualClock()

@@ -5,6 +5,8 @@
 import type { Logger } from '../../src/base/logger.ts'
 import type { MemoryDisk } from '../../src/base/memory/memory-disk.ts'
 import { adoptBucket } from '../../src/client/admin/adoption.ts'
+import { alterConfigs } from '../../src/client/admin/configs.ts'
+import type { KafkaClient } from '../../src/client/kafka-client.ts'
 import { Reader, type ReaderOptions } from '../../src/client/reader.ts'
 import type { Cluster } from '../../src/cluster/cluster.ts'
 import { ConfigResource } from '../../src/cluster/metadata/metadata.ts'
@@ -197,6 +199,16 @@ export class TierScene {
     const checks = this.cluster.brokers.get(nodeId)!.health()
     return checks.find(({ name }) => name === 'remote storage')?.reason
   }
+}
+
+/** Runs the `loggerhead topic alter` with which a refusal ends. */
+export async function runAlterCommand(client: KafkaClient, refusal: string): Promise<void> {
+  const [topic, ...settings] = refusal.split('loggerhead topic alter ')[1]!.split(' --set ')
+  const changes = settings
+    .map(one => one.split('='))
+    .map(([name, value]) => ({ operation: 'set', name: name!, value: value! }) as const)
+  const error = await alterConfigs(client, { type: 'topic', name: topic! }, changes)
+  if (error) throw error
 }
 
 function entriesOf(settings: Configs) {

@@ -143,8 +143,16 @@ test('a fetch at an offset that compaction has removed goes on to the next piece
       pieces.push(await draft.put(built, []))
     }
     await draft.replace(pieces)
-    const { clusterId, topic, topicId, partitionCount, configs } = base
-    const { id } = await draft.write({ clusterId, topic, topicId, partition: 0, partitionCount, configs })
+    const { clusterId, topic, topicId, partitionCount, configs, retention } = base
+    const { id } = await draft.write({
+      clusterId,
+      topic,
+      topicId,
+      partition: 0,
+      partitionCount,
+      configs,
+      retention,
+    })
     await partition.tier!.propose(record, { ...record, version: record.version + 1, manifest: id })
     for (const isolationLevel of [0, 1]) {
       const firstAt = async (offset: number) =>

@@ -11,13 +11,11 @@ import { NodeDisk } from '../../base/node/node-disk.ts'
 import { nodeWorld } from '../../base/node/node-world.ts'
 import { KafkaClient } from '../../client/kafka-client.ts'
 import { describeFile } from '../dump/file-dump.ts'
-import { findOriginal } from '../restore/newer-groups.ts'
-import { withStore } from './remote/store-options.ts'
 
 const cli = (line: string, input = '') => runCommand(line.split(' '), { input })
 
 /** Starts a broker whose store has two pieces of orders-0: `a b`, and `aborted (marker) c`. */
-async function start(settings = {}) {
+async function start() {
   const folder = await temporaryFolder()
   const url = `file://${folder}/store`
   const config = {
@@ -26,7 +24,6 @@ async function start(settings = {}) {
     'loggerhead.remote.upload.interval.ms': 0,
     'remote.log.manager.task.interval.ms': 20,
     'transaction.state.log.num.partitions': 1,
-    ...settings,
   }
   const startOn = async (name: string) =>
     (await startLiveBroker({ dataDir: join(folder, name), config })).broker
@@ -55,7 +52,7 @@ async function start(settings = {}) {
   const objects = join(folder, 'store/topics', (await readdir(join(folder, 'store/topics')))[0]!, '0')
   const find = async (name: RegExp) =>
     join(objects, (await readdir(objects)).sort().findLast(one => name.test(one))!)
-  return { folder, url, broker, client, startOn, json, find }
+  return { folder, url, broker, startOn, json, find }
 }
 
 test('lists, checks and prints what a store has, without a broker', async () => {
@@ -130,19 +127,15 @@ test('a broker on a backup warns until the user has confirmed the adoption', asy
 })
 
 test('an adoption waits until the copy has the longer retention of its original', async () => {
-  const { folder, url, broker, client, startOn } = await start({
-    'loggerhead.remote.snapshot.interval.ms': 100,
-  })
+  const { folder, broker, startOn } = await start()
   await cli(`backup ${folder}/backup --data ${folder}/data`)
-  const findSnapshot = () => withStore(url, { config: [], set: [] }, store => findOriginal(client, store))
-  await vi.waitFor(async () => expect(await findSnapshot()).toBeDefined(), 10_000)
   await broker.close()
   const restored = await startOn('backup')
   const run = (line: string) => cli(`${line} -b ${restored.address}`)
   await run('topic alter orders --set retention.ms=1')
   const remedy = 'topic alter orders --set retention.ms=-1'
-  const { code, notes } = await run('remote adopt --yes')
-  expect([code, notes.join()]).toEqual([1, expect.stringContaining(remedy)])
+  const { code, lines } = await run('remote adopt --yes')
+  expect([code, lines.join()]).toEqual([1, expect.stringContaining(remedy)])
   await run(remedy)
   expect((await run('remote adopt --yes')).code).toBe(0)
   expect((await run('consume orders --exit --read-committed')).lines).toEqual(['a', 'b', 'c'])

@@ -20,6 +20,7 @@ import {
 import { joinSpans, type Manifest, spansOf } from '../../storage/remote/manifest.ts'
 import { hasOnlyLateMarks, listMarks } from '../../storage/remote/marks.ts'
 import { topicPrefix, versionOfId } from '../../storage/remote/names.ts'
+import { valuesByName } from '../../storage/remote/retention-configs.ts'
 import { InputError } from '../failure.ts'
 import { timeText } from '../output/table.ts'
 
@@ -60,6 +61,8 @@ export interface PlannedTopic extends SavedTopic {
   readonly uploaded: readonly PlannedPartition[]
   /** The time of the newest of them. */
   readonly writtenAtMs: number
+  /** The retention and compaction that were in force at that time. */
+  readonly retention?: Manifest['retention']
   /** Whether the topic was deleted, or its tiering switched off, so that its objects wait for their purge. */
   readonly isDeleted?: boolean
   /** Its name in the store, if it gets another one. */
@@ -290,7 +293,7 @@ async function readTopic(
   )
   if (!newest) return undefined
   const { topic: name, writtenAtMs, partitionCount } = newest
-  const own = Object.fromEntries(newest.configs.map(({ name, value }) => [name, value]))
+  const own = valuesByName(newest.configs)
   const isSavedNewer = saved && (savedAtMs > writtenAtMs || RESTORE_SOURCE in saved.configs)
   const { archive, manifestId } = uploaded[0]!
   return {
@@ -301,6 +304,7 @@ async function readTopic(
     replicationFactor: saved?.replicationFactor ?? -1,
     highestOffset: saved?.highestOffset,
     configs: { ...(isSavedNewer ? saved.configs : own), 'remote.storage.enable': 'true' },
+    retention: newest.retention,
     uploaded: uploaded.sort((a, b) => a.partition - b.partition),
     writtenAtMs,
   }

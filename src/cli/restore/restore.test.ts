@@ -525,8 +525,8 @@ test.each([10, 1_200])('a restore of %i pieces reads and writes each object once
       )
       draft.append(await draft.put(piece, []))
     }
-    const { clusterId, topic, topicId, partition, partitionCount, configs } = base
-    await draft.write({ clusterId, topic, topicId, partition, partitionCount, configs })
+    const { clusterId, topic, topicId, partition, partitionCount, configs, retention } = base
+    await draft.write({ clusterId, topic, topicId, partition, partitionCount, configs, retention })
     await archive.putMark(draft.id)
     let requests = 0
     scene.bucket.fault = ({ caller }) => void (caller === '' && requests++)
@@ -606,3 +606,20 @@ test('a long topic without tiering repeats no offset, although the controller ha
     await restore(scene)
     expect(scene.leader('plain').highWatermark).toBeGreaterThan(3e9)
   }, 3))
+
+test.each([
+  ['log.retention.bytes', '1', 'retention.bytes=-1'],
+  ['log.cleanup.policy', 'compact', 'cleanup.policy=delete'],
+])('a cluster with %s=%s deletes no restored record that the old one kept', (name, value, kept) =>
+  play(async scene => {
+    const { cluster } = scene
+    await scene.createTopic('t')
+    await scene.upload('t', 'a1', 'a2')
+    await loseAllDisks(scene)
+    await alterConfigs(cluster.client, { type: 'broker', name: '' }, [{ operation: 'set', name, value }])
+    const { notes } = await restore(scene, { configs: new Map([['retention.ms', '3600000']]) })
+    await cluster.pause(20_000)
+    expect(await scene.consume('t')).toEqual(['a1', 'a2'])
+    expect(notes).toEqual([`t has got ${kept}, because the defaults of this cluster would delete more`])
+  }),
+)

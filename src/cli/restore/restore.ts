@@ -16,7 +16,7 @@
 import { pause } from '../../base/clock.ts'
 import type { ObjectStore } from '../../base/objects/object-store.ts'
 import { forEachConcurrently, Semaphore } from '../../base/semaphore.ts'
-import { alterConfigs, describeConfigs } from '../../client/admin/configs.ts'
+import { alterConfigs, type ConfigChange, describeConfigs } from '../../client/admin/configs.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
 import { findOffsets, Place } from '../../client/offsets.ts'
 import { createTopics, settle } from '../../client/topics.ts'
@@ -32,6 +32,7 @@ import { findBlobLog } from '../../services/catalogue.ts'
 import { Archive } from '../../storage/remote/archive.ts'
 import { joinSpans, spansOf } from '../../storage/remote/manifest.ts'
 import { topicPrefix } from '../../storage/remote/names.ts'
+import { changesToKeep, KEEP_ALL, valuesByName } from '../../storage/remote/retention-configs.ts'
 import { InputError } from '../failure.ts'
 import { bytesText, partitionsText, timeText } from '../output/table.ts'
 import { copyPartition, PIECES_AT_ONCE } from './copy-partition.ts'
@@ -85,8 +86,6 @@ const UNKNOWN_GROUPS =
   'a group without offsets skips the restored records by default, so place it with loggerhead group seek'
 /** They name the brokers of the lost cluster. */
 const THROTTLES = ['leader.replication.throttled.replicas', 'follower.replication.throttled.replicas']
-/** The settings that have deleted the records would delete them again. */
-const KEEP_ALL = { 'cleanup.policy': 'delete', 'retention.ms': '-1', 'retention.bytes': '-1' }
 /** A topic with more partitions gets one line in the report. */
 const LISTED_PARTITIONS_MAX = 12
 const REQUESTS_AT_ONCE = 8
@@ -117,7 +116,9 @@ export async function restoreCluster(
     const newId = await (own.has(topic.name)
       ? resumeTopic(topic, options, report)
       : createTopic(topic, nextOffsetOf(topic, snapshot, client.clock.wall()), options, report))
-    if (newId !== undefined) filled.push({ ...topic, newId, ends: new Map(), bytes: 0 })
+    if (newId === undefined) return
+    await keepRetention(topic, client, report)
+    filled.push({ ...topic, newId, ends: new Map(), bytes: 0 })
   })
   filled.sort((a, b) => (a.name < b.name ? -1 : 1))
   if (snapshot?.schemas.length) {
@@ -183,6 +184,7 @@ async function resumeTopic(topic: PlannedTopic, { client }: RestoreOptions, repo
 async function createTopic(topic: PlannedTopic, nextOffset: number, options: RestoreOptions, report: Report) {
   const { client, source } = options
   const { name, topicId, partitions, uploaded } = topic
+  // The settings that have deleted the records would delete them again.
   const keepsAll = options.undeletes && uploaded.length > 0
   if (keepsAll)
     report.notes.push(
@@ -210,6 +212,30 @@ async function createTopic(topic: PlannedTopic, nextOffset: number, options: Res
     )
   await settle(client, [name], ({ errorCode }) => errorCode === 0)
   return (await client.requireTopic(name)).topicId
+}
+
+/** Sets what a topic has inherited in its old cluster, where the defaults of this one would delete more. */
+async function keepRetention({ name, retention = [] }: PlannedTopic, client: KafkaClient, report: Report) {
+  if (retention.length === 0) return
+  const [resource, original] = [{ type: 'topic', name } as const, valuesByName(retention)]
+  const present = await client.retry(() => describeConfigs(client, resource, Object.keys(original)))
+  const chosen = valuesByName(present.filter(({ source }) => source === 'topic'))
+  const changes = changesToKeep(valuesByName(present), { ...original, ...chosen })
+  if (changes.length === 0) return
+  await alterTopic(
+    client,
+    name,
+    changes.map(one => ({ operation: 'set', ...one })),
+  )
+  const values = changes.map(one => `${one.name}=${one.value}`).join(' and ')
+  report.notes.push(`${name} has got ${values}, because the defaults of this cluster would delete more`)
+}
+
+function alterTopic(client: KafkaClient, name: string, changes: readonly ConfigChange[]): Promise<void> {
+  return client.retry(async () => {
+    const error = await alterConfigs(client, { type: 'topic', name }, changes)
+    if (error) throw error
+  })
 }
 
 /** The command itself writes to `_schemas`, and a mount has the offsets of its source. */
@@ -271,6 +297,7 @@ async function copyTopics(topics: readonly Filled[], options: RestoreOptions, re
       partition,
       partitionCount,
       configs,
+      retention: topic.retention ?? [],
     }
     const to = new Archive(target, topicPrefix(name, topicId), partition, from.cache)
     const {
@@ -328,12 +355,7 @@ async function openTopic(topic: Filled, options: RestoreOptions): Promise<void> 
   const { name, partitions } = topic
   const { client } = options
   const remove = (setting: string) =>
-    client.retry(async () => {
-      const error = await alterConfigs(client, { type: 'topic', name }, [
-        { operation: 'delete', name: setting, value: null },
-      ])
-      if (error) throw error
-    })
+    alterTopic(client, name, [{ operation: 'delete', name: setting, value: null }])
   const nextOffset = await settingOf(client, name, RESTORE_NEXT_OFFSET)
   await remove(RESTORE_SOURCE)
   if (nextOffset === undefined) return // an earlier version has begun this restore

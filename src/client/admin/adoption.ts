@@ -24,6 +24,9 @@ export interface Adopted extends TopicPartition {
  * Asks the leaders of all tiered partitions to continue what the bucket has. If all of them do, the cluster
  * may write to the bucket again. Without `isForced`, a leader refuses if records would be lost. With
  * `discards`, it keeps only the records of its own cluster.
+ *
+ * The original may have tiered more topics since the copy was made. So the other leaders are asked too, but
+ * only their refusals are returned. With `isForced`, these records stay in the bucket.
  */
 export async function adoptBucket(
   client: KafkaClient,
@@ -31,16 +34,23 @@ export async function adoptBucket(
 ): Promise<Adopted[]> {
   const refusal = await alterConfigs(client, ALL_BROKERS, WRITABLE, { validateOnly: true })
   if (refusal) throw refusal
-  const partitions = await tieredPartitions(client)
+  const topics = await client.refresh(null)
+  const tiered = await findTiered(client, topics)
+  const partitions = partitionsOf(topics.filter(one => tiered.has(one.name) || !(discards || one.isInternal)))
   const { ADOPT, ADOPT_BY_FORCE, DISCARD, DISCARD_BY_FORCE } = ElectionType
   const [careful, forced] = discards ? [DISCARD, DISCARD_BY_FORCE] : [ADOPT, ADOPT_BY_FORCE]
   const electionType = isForced ? forced : careful
   const adopted: Adopted[] = []
-  while (adopted.length < partitions.length) {
-    onProgress(adopted.length, partitions.length)
-    const some = partitions.slice(adopted.length, adopted.length + PARTITIONS_PER_REQUEST)
+  for (let done = 0; done < partitions.length; done += PARTITIONS_PER_REQUEST) {
+    onProgress(done, partitions.length)
+    const some = partitions.slice(done, done + PARTITIONS_PER_REQUEST)
     const outcomes = await askLeaders(client, some, (connection, led) => ask(connection, electionType, led))
-    adopted.push(...some.map(({ topic, partition }, at) => ({ topic, partition, outcome: outcomes[at]! })))
+    for (const [at, { topic, partition }] of some.entries()) {
+      const outcome = outcomes[at]!
+      if (tiered.has(topic)) adopted.push({ topic, partition, outcome })
+      else if (outcome instanceof KafkaError)
+        adopted.push({ topic, partition, outcome: isForced ? `left out: ${outcome.message}` : outcome })
+    }
   }
   if (adopted.some(({ outcome }) => outcome instanceof KafkaError)) return adopted
   const failure = await alterConfigs(client, ALL_BROKERS, WRITABLE)
@@ -48,15 +58,13 @@ export async function adoptBucket(
   return adopted
 }
 
-async function tieredPartitions(client: KafkaClient): Promise<TopicPartition[]> {
-  const tiered = []
-  for (const topic of await client.refresh(null)) {
-    const [setting] = await describeConfigs(client, { type: 'topic', name: topic.name }, [
-      'remote.storage.enable',
-    ])
-    if (setting?.value === 'true') tiered.push(topic)
+async function findTiered(client: KafkaClient, topics: readonly { name: string }[]): Promise<Set<string>> {
+  const tiered = new Set<string>()
+  for (const { name } of topics) {
+    const [setting] = await describeConfigs(client, { type: 'topic', name }, ['remote.storage.enable'])
+    if (setting?.value === 'true') tiered.add(name)
   }
-  return partitionsOf(tiered)
+  return tiered
 }
 
 async function ask(connection: BrokerConnection, electionType: number, led: readonly TopicPartition[]) {

@@ -12,6 +12,7 @@
  *   its pending deletions.
  * - It deletes no records. Those that it gives up become orphans, and wait for the delay.
  * - If records of either side would be lost, it refuses and names them, unless it is forced.
+ * - Not even force passes settings that would delete more than the original's: they can be changed.
  * - Until then, consumers wait before the skipped offsets (`PartitionTier.heldAt`).
  * - In the bucket's offsets, a transaction ends as it did in the original.
  */
@@ -31,6 +32,7 @@ import { type Undeleted, undelete } from '../../storage/remote/undelete.ts'
 import type { TierRecord } from '../metadata/tier-table.ts'
 import type { Partition } from '../partitions/partition.ts'
 import { buildLostMarker } from './lost-marker.ts'
+import { requireRetention } from './older-settings.ts'
 import { ownHistory } from './own-history.ts'
 import { originOf, recordOf } from './record-of.ts'
 import { intactFrom } from './successor.ts'
@@ -56,7 +58,7 @@ interface Adoption {
 
 const NOTHING_NEWER = 'the bucket has nothing newer'
 
-/** Returns a sentence about the outcome. Throws POLICY_VIOLATION if records would be lost. */
+/** Returns a sentence about the outcome. Throws POLICY_VIOLATION or INVALID_CONFIG if records would be lost. */
 export async function adopt(
   context: TierContext,
   partition: Partition,
@@ -124,7 +126,7 @@ function isBehind({ manifest }: TierRecord, rival = ''): boolean {
 
 /** `draft` writes the pieces that `undelete` may need. */
 async function plan(
-  { turns }: TierContext,
+  { cluster, turns }: TierContext,
   partition: Partition,
   draft: Draft,
   rival: string | undefined,
@@ -136,6 +138,8 @@ async function plan(
   const id = isBehind(tier.record, rival) ? rival! : own
   const newest = id === '' ? undefined : await findManifest(archive, id)
   if (!newest && id !== '') return planFreshStart(partition, id)
+  const isCopy = cluster.tierRecords.awaitsAdoption || id !== own
+  if (newest && isCopy && !discards) requireRetention(cluster, partition, newest)
   const discarded = `the uploads of the other cluster, up to its version ${rival}, are discarded`
   if (!newest || id === own) {
     const losses = rival && !discards ? [`only the bucket has the other cluster's version ${rival}`] : []

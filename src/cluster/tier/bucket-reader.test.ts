@@ -20,7 +20,15 @@ import { BucketReader } from './bucket-reader.ts'
 const BLOCK = 64 << 10
 const MEMORY_BYTES = 1 << 20
 const FOLDER = '/data/remote-cache'
-const ORIGIN = { clusterId: '', topic: 't', topicId: ZERO_UUID, partition: 0, partitionCount: 1, configs: [] }
+const ORIGIN = {
+  clusterId: '',
+  topic: 't',
+  topicId: ZERO_UUID,
+  partition: 0,
+  partitionCount: 1,
+  configs: [],
+  retention: [],
+}
 
 const settle = () => new Promise(resolve => setImmediate(resolve))
 const times = <T>(length: number, value: T): T[] => Array.from({ length }, () => value)

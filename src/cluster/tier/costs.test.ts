@@ -45,6 +45,7 @@ async function inventHistory(scene: TierScene, pieces: number): Promise<void> {
     partition: 0,
     partitionCount: 1,
     configs: [],
+    retention: [],
   })
   await tier!.propose(tier!.record, {
     ...tier!.record,

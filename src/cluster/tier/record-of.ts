@@ -2,6 +2,7 @@
 
 import type { Origin } from '../../storage/remote/draft.ts'
 import { joinSpans, type Manifest, spansOf } from '../../storage/remote/manifest.ts'
+import { retentionConfigsOf } from '../../storage/remote/retention-configs.ts'
 import { ConfigResource } from '../metadata/metadata.ts'
 import { NO_TIER, type TierRecord } from '../metadata/tier-table.ts'
 import type { TieredReplica } from '../partitions/remote-reader.ts'
@@ -26,10 +27,11 @@ export function recordOf(manifest: Manifest, version: number): TierRecord {
 
 export function originOf(
   { clusterId, metadata }: TieredCluster,
-  { topic, topicId, index }: TieredReplica,
+  { topic, topicId, index, log }: TieredReplica,
 ): Origin {
   const partitionCount = metadata.findTopicById(topicId)?.partitions.length ?? 0
   const own = metadata.configsOf(ConfigResource.TOPIC, topic)
   const configs = Array.from(own, ([name, value]) => ({ name, value }))
-  return { clusterId, topic, topicId, partition: index, partitionCount, configs }
+  const retention = Object.entries(retentionConfigsOf(log.settings)).map(([name, value]) => ({ name, value }))
+  return { clusterId, topic, topicId, partition: index, partitionCount, configs, retention }
 }

@@ -17,6 +17,7 @@
  *   It then puts a hold, at which step 4 of the copy stops.
  * - The marks are listed again after step 3. So of two clusters that write one version at the same time, at
  *   least one notices, and keeps its records on its disks.
+ * - A change of retention or compaction becomes a version, so that a restored cluster learns of it.
  * - An idle partition causes no request but listings, and keeps no manifest in memory.
  */
 import { isMissing } from '../../base/objects/object-store.ts'
@@ -27,6 +28,7 @@ import { Draft } from '../../storage/remote/draft.ts'
 import { isPage, joinSpans, type Manifest, type Span, spansOf } from '../../storage/remote/manifest.ts'
 import { findRival } from '../../storage/remote/marks.ts'
 import { HOLD, idOfManifest, idOfMark, newObjectId } from '../../storage/remote/names.ts'
+import { retentionConfigsOf } from '../../storage/remote/retention-configs.ts'
 import { deleteDropped, sweepOrphans } from '../../storage/remote/sweep.ts'
 import { bytesFrom, copyLagLimit, uploadPiece } from '../../storage/remote/upload.ts'
 import type { TierRecord } from '../metadata/tier-table.ts'
@@ -51,6 +53,7 @@ const ADOPT = 'If that cluster is gone for good, run: loggerhead remote adopt'
 interface Summary {
   readonly id: string
   readonly startOffset: number
+  readonly retention: Manifest['retention']
   /** The oldest piece, and all others as one. Empty without pieces. */
   readonly parts: readonly Expirable[]
   /** Number of its dropped objects that are deleted, and the name of the next one. */
@@ -126,6 +129,7 @@ export class TierRound {
     const hasStartMoved = summary.parts.length > 0 && tier.startOffset > summary.startOffset
     return (
       hasStartMoved ||
+      this.#hasOtherRetention(summary) ||
       (mayDelete && summary.nextDropped !== undefined && this.#dropped.isOver(summary.nextDropped))
     )
   }
@@ -149,7 +153,10 @@ export class TierRound {
     this.#sweepAt = Math.min(sweepAt, this.#soon()) // a failure may leave orphans
     await draft.dropBelow(this.#tier.startOffset)
     await edit(draft)
-    const isNew = draft.isChanged || this.#needsVersion || (base && this.#hasUnstoredWait(base))
+    const isNew =
+      draft.isChanged ||
+      this.#needsVersion ||
+      (base && (this.#hasOtherRetention(base) || this.#hasUnstoredWait(base)))
     const manifest = isNew ? await this.#commit(draft, record, together) : base
     this.#sweepAt = sweepAt
     if (manifest) await this.#summarize(manifest)
@@ -311,12 +318,17 @@ export class TierRound {
   }
 
   async #summarize(manifest: Manifest): Promise<void> {
-    const { id, startOffset } = manifest
+    const { id, startOffset, retention } = manifest
     const [next] = this.#trackDropped(manifest)
     const deleted = this.#deletedOf(manifest)
     const [oldest, ...others] = await this.#partsOf(manifest)
     const parts = oldest ? [oldest, ...(others.length > 0 ? [joinSpans(others)] : [])] : []
-    this.#summary = { id, startOffset, parts, deleted, nextDropped: next?.name }
+    this.#summary = { id, startOffset, retention, parts, deleted, nextDropped: next?.name }
+  }
+
+  #hasOtherRetention({ retention }: Pick<Manifest, 'retention'>): boolean {
+    const inForce = retentionConfigsOf(this.#partition.log.settings)
+    return retention.length === 0 || retention.some(({ name, value }) => inForce[name] !== value)
   }
 
   #deletedOf({ id }: Manifest): number {

@@ -13,7 +13,15 @@ import { PieceBuilder } from './piece.ts'
 import { deleteDropped, sweepOrphans } from './sweep.ts'
 
 const ID = 'A'.repeat(22)
-const origin = { clusterId: '', topic: 'orders', topicId: ID, partition: 0, partitionCount: 1, configs: [] }
+const origin = {
+  clusterId: '',
+  topic: 'orders',
+  topicId: ID,
+  partition: 0,
+  partitionCount: 1,
+  configs: [],
+  retention: [],
+}
 
 async function commit(draft: Draft): Promise<Manifest> {
   const manifest = await draft.write(origin)

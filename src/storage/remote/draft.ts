@@ -31,7 +31,7 @@ const UNPAGED_PIECES = 100
 /** The fields of a manifest that describe its topic. Each version has them afresh. */
 export type Origin = Pick<
   Manifest,
-  'clusterId' | 'topic' | 'topicId' | 'partition' | 'partitionCount' | 'configs'
+  'clusterId' | 'topic' | 'topicId' | 'partition' | 'partitionCount' | 'configs' | 'retention'
 >
 
 /** The fields that a version inherits, and that the plans change directly. */

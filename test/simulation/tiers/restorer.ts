@@ -19,6 +19,7 @@ import type { BatchRecord } from '../../../src/protocol/record.ts'
 import { repairCopy } from '../../../src/storage/directory/restore-copy.ts'
 import type { MemoryObjectStore } from '../../support/memory-object-store.ts'
 import { recoverPartitions, restoreHost } from '../../support/simulated-restore.ts'
+import { runAlterCommand } from '../../support/tier-scene.ts'
 import { tryBackup } from '../backup-operator.ts'
 import { type ClusterNode, DIRECTORIES } from '../cluster-nodes.ts'
 import { FAULTS_MS, FOUNDERS } from '../fault-plan.ts'
@@ -35,6 +36,7 @@ export type RestoreKind = (typeof RESTORE_KINDS)[number]
 
 export const SNAPSHOT_INTERVAL_MS = 1_000
 /** Days have passed, and the records of `trimmed` would expire at once. */
+const ADVICE_MAX = 20
 const UNLIMITED = new Map(['retention.ms', 'retention.bytes'].map(name => [name, '-1']))
 const POLL_MS = 200
 const START_MS = 30_000
@@ -180,9 +182,17 @@ export class Restorer {
     }
   }
 
-  /** Returns the refusals. Those of topics whose records the original has deleted are overruled. */
-  async #adopt(client: KafkaClient, isForced = false): Promise<string[]> {
+  /**
+   * Returns the refusals. Older settings are changed as advised, and refusals of topics whose records the
+   * original has deleted are overruled.
+   */
+  async #adopt(client: KafkaClient, isForced = false, followed = 0): Promise<string[]> {
     const refused = (await adoptBucket(client, { isForced })).filter(one => one.outcome instanceof KafkaError)
+    const advice = refused.map(({ outcome }) => String(outcome)).find(text => text.includes('topic alter'))
+    if (advice && followed < ADVICE_MAX) {
+      await client.retry(() => runAlterCommand(client, advice))
+      return this.#adopt(client, isForced, followed + 1)
+    }
     const final = refused.filter(({ topic }) => isForced || SUBSCRIBED.includes(topic))
     if (refused.length > 0 && final.length === 0) return this.#adopt(client, true)
     return final.map(({ topic, outcome }) => `${topic}: ${outcome}`)

@@ -13,7 +13,6 @@ import { printResult } from '../../output/results.ts'
 import { partitionsText, tableLines } from '../../output/table.ts'
 import { withOwnCommand } from '../../own-command.ts'
 import { findOriginal, placeNewerGroups } from '../../restore/newer-groups.ts'
-import { findNewerSettings } from '../../restore/newer-settings.ts'
 import type { Terminal } from '../../terminal.ts'
 import { storeOfCluster, withStore } from './store-options.ts'
 
@@ -30,7 +29,9 @@ const WARNING = [
 const FORCE_WARNING = 'With --force, records are deleted for good if the brokers and the bucket disagree.'
 const DISCARD_WARNING = 'With --discard, all records that the other cluster has uploaded are deleted.'
 const OLDER_SETTINGS =
-  "Some topics have other settings than in the original's last snapshot, and would leave out or delete records of the bucket. To keep these records, first run:"
+  'Give these topics the settings of the original, as shown, and run this command again. You can change them back afterwards.'
+const FAILED =
+  'See loggerhead cluster health, and run this command again. Only partitions that are not tiered can be left out, with --force.'
 const DONE = [
   'This cluster writes to its bucket now.',
   'Topics and partitions that are newer than the copy are only in the bucket: see loggerhead remote list, and get them with loggerhead remote restore --topic NAME, or also --as NEW if the topic exists',
@@ -62,16 +63,10 @@ async function adopt(client: KafkaClient, terminal: Terminal, options: AdoptOpti
   const snapshot = await findSnapshot(client, options).catch(error => {
     if (!(error instanceof InputError || error instanceof KafkaError)) throw error
     terminal.note(
-      `warning: groups that are newer than the copy get no offsets, and older settings of topics may delete records, because this command cannot read the store: ${error.message}. It takes the keys from the environment, or from --config FILE`,
+      `warning: groups that are newer than the copy get no offsets, because this command cannot read the store: ${error.message}. It takes the keys from the environment, or from --config FILE`,
     )
     return undefined
   })
-  const commands = snapshot ? await findNewerSettings(client, snapshot) : []
-  if (commands.length > 0) {
-    for (const line of [OLDER_SETTINGS, ...commands]) terminal.note(withOwnCommand(line, terminal.command))
-    if (!options.force)
-      throw new InputError('nothing was adopted: change these settings, and run this command again')
-  }
   if (!(await isConfirmed(terminal, options, warning, 'Is the original gone?'))) return
   for (const line of snapshot ? await placeNewerGroups(client, snapshot) : [])
     terminal.note(withOwnCommand(line, terminal.command))
@@ -94,14 +89,13 @@ async function adopt(client: KafkaClient, terminal: Terminal, options: AdoptOpti
       rows.map(({ topic, partition, error, message }) => [
         topic,
         partition,
-        error ? { alert: message } : message,
+        error ? { alert: withOwnCommand(message, terminal.command) } : message,
       ]),
     ),
   )
   const failed = rows.filter(({ error }) => error)
-  const remedy = failed.some(({ error }) => error === 'POLICY_VIOLATION')
-    ? REFUSED
-    : ['Run this command again.']
+  const has = (wanted: string) => failed.some(({ error }) => error === wanted)
+  const remedy = has('INVALID_CONFIG') ? [OLDER_SETTINGS] : has('POLICY_VIOLATION') ? REFUSED : [FAILED]
   const notes =
     failed.length === 0 ? DONE : [`${partitionsText(failed.length)} could not be adopted.`, ...remedy]
   for (const line of notes) terminal.note(withOwnCommand(line, terminal.command))

@@ -1,0 +1,107 @@
+/** @module-tag system */
+import { expect, test } from 'vitest'
+import { backUpHost, restoreHost } from '../../../test/support/simulated-restore.ts'
+import { runAlterCommand, TierScene } from '../../../test/support/tier-scene.ts'
+import { alterConfigs } from '../../client/admin/configs.ts'
+import { formatManifest, parseManifest } from '../../storage/remote/manifest.ts'
+import { idOfManifest } from '../../storage/remote/names.ts'
+
+/** Makes a backup, lets the original go on, and replaces it with the backup. */
+async function restoreAfter({ cluster }: TierScene, original: () => Promise<unknown>): Promise<void> {
+  const backup = await backUpHost(cluster.hosts.get(1)!, ['/data'])
+  await original()
+  await restoreHost(cluster.hosts.get(1)!, backup)
+  await cluster.start(1)
+  await cluster.pause(3_000)
+}
+
+/** Expects a refusal that asks for `options`, and all records once they are set. */
+async function expectKeptWith(scene: TierScene, options: string): Promise<void> {
+  const [refusal] = await scene.adopt()
+  expect(refusal).toMatch(new RegExp(`^refused: .*: loggerhead topic alter t ${options}$`))
+  await scene.cluster.pause(3_000)
+  await runAlterCommand(scene.cluster.client, refusal!)
+  expect(await scene.adopt()).toEqual([expect.not.stringContaining('refused')])
+  await scene.cluster.pause(10_000)
+  expect(await scene.consume('t')).toEqual(['a1', 'a2'])
+}
+
+const inherit = ({ cluster }: TierScene, name: string) =>
+  alterConfigs(cluster.client, { type: 'topic', name: 't' }, [{ operation: 'delete', name, value: null }])
+const setDefault = ({ cluster }: TierScene, name: string, value: string) =>
+  alterConfigs(cluster.client, { type: 'broker', name: '' }, [{ operation: 'set', name, value }])
+
+test.each([
+  ['retention.ms', 1_000, -1, {}],
+  ['retention.ms', 1_000, '9223372036854775807', {}],
+  ['retention.bytes', 1, 1_000_000, {}],
+  ['cleanup.policy', 'compact', 'delete', {}],
+  ['min.compaction.lag.ms', 0, 3_600_000, { 'cleanup.policy': 'compact' }],
+  ['remote.storage.enable', false, true, {}],
+])('a backup with %s=%s adopts only with the later value %s', (name, before, after, others) =>
+  TierScene.play(async scene => {
+    await scene.createTopic('t', { ...others, [name]: before })
+    await restoreAfter(scene, async () => {
+      await scene.alter('t', { [name]: after })
+      await scene.upload('t', 'a1', 'a2')
+    })
+    await expectKeptWith(scene, `--set ${name}=${after}`)
+  }),
+)
+
+test('a default that was raised after the last upload counts, even against force', () =>
+  TierScene.play(async scene => {
+    await setDefault(scene, 'log.retention.ms', '15000')
+    await scene.createTopic('t')
+    await inherit(scene, 'retention.ms')
+    await scene.upload('t', 'a1', 'a2')
+    await restoreAfter(scene, async () => {
+      await setDefault(scene, 'log.retention.ms', '-1')
+      await scene.cluster.pause(1_000)
+    })
+    expect(await scene.adopt({ isForced: true })).toEqual([expect.stringContaining('refused')])
+    await expectKeptWith(scene, '--set retention.ms=-1')
+  }))
+
+test('the manifests of earlier versions tell of changed and of removed settings', () =>
+  TierScene.play(async scene => {
+    const { objects } = scene.bucket
+    await scene.createTopic('t', { 'retention.ms': 1_000, 'retention.bytes': 1 })
+    await restoreAfter(scene, async () => {
+      await scene.alter('t', { 'retention.ms': 3_600_000 })
+      await inherit(scene, 'retention.bytes')
+      await scene.upload('t', 'a1', 'a2')
+      for (const [name, bytes] of objects)
+        if (idOfManifest(name.replace(/.*\/0\//, '')))
+          objects.set(name, formatManifest({ ...parseManifest(bytes, name), retention: [] }))
+    })
+    expect((await scene.markedManifest('t'))!.retention).toEqual([])
+    await expectKeptWith(scene, '--set retention.ms=3600000 --set retention.bytes=-1')
+  }))
+
+test('settings that keep more, and tiering that the original has ended again, need no change', () =>
+  TierScene.play(async scene => {
+    await scene.createTopic('t')
+    await scene.createTopic('plain', { 'remote.storage.enable': false })
+    await restoreAfter(scene, async () => {
+      await scene.alter('t', { 'retention.ms': 3_600_000, 'delete.retention.ms': 2 ** 40 })
+      await scene.upload('t', 'a1')
+      await scene.alter('plain', { 'remote.storage.enable': true })
+      await scene.upload('plain', 'a1')
+      await scene.alter('plain', { 'remote.storage.enable': false, 'remote.log.delete.on.disable': true })
+      await scene.cluster.pause(2_000)
+    })
+    expect(await scene.adopt()).toEqual(['the bucket ends at offset 1'])
+  }))
+
+test('force leaves a topic that was tiered later in the bucket, where a later adoption finds it', () =>
+  TierScene.play(async scene => {
+    await scene.createTopic('t', { 'remote.storage.enable': false })
+    await restoreAfter(scene, async () => {
+      await scene.alter('t', { 'remote.storage.enable': true })
+      await scene.upload('t', 'a1', 'a2')
+    })
+    expect(await scene.adopt({ isForced: true })).toEqual([expect.stringMatching(/^left out: /)])
+    await scene.cluster.pause(20_000)
+    await expectKeptWith(scene, '--set remote.storage.enable=true')
+  }))

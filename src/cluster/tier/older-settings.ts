@@ -1,0 +1,61 @@
+/**
+ * Refuses an adoption with settings that would delete or leave out records of the bucket. A backup has the
+ * settings of its own time, and after the adoption they apply to all that the original has uploaded.
+ *
+ * Invariants:
+ * - It changes nothing, because the operator may have chosen the copy's values.
+ * - A refusal is INVALID_CONFIG, and ends with the command that resolves it.
+ */
+import { KafkaError } from '../../protocol/errors.ts'
+import type { Archive } from '../../storage/remote/archive.ts'
+import type { Manifest } from '../../storage/remote/manifest.ts'
+import { findRival } from '../../storage/remote/marks.ts'
+import {
+  changesToKeep,
+  KEEP_ALL,
+  retentionConfigsOf,
+  valuesByName,
+} from '../../storage/remote/retention-configs.ts'
+import { ConfigResource } from '../metadata/metadata.ts'
+import type { Partition } from '../partitions/partition.ts'
+import { ownHistory } from './own-history.ts'
+import type { TieredCluster } from './tier-context.ts'
+
+/** Throws if the partition would delete records that the writer of the manifest would have kept. */
+export function requireRetention(
+  { metadata }: TieredCluster,
+  partition: Partition,
+  manifest: Manifest,
+): void {
+  const { topic, log, tier } = partition
+  // Earlier versions stored only the topic's own settings, and only with an upload. A limit that the original
+  // has removed may have given way to any default.
+  if (manifest.retention.length === 0 && manifest.id === tier!.record.manifest) return
+  const overrides = metadata.configsOf(ConfigResource.TOPIC, topic)
+  const removed = Object.fromEntries(Object.entries(KEEP_ALL).filter(([name]) => overrides.has(name)))
+  const own = retentionConfigsOf(log.settings)
+  const original = { ...own, ...removed, ...valuesByName([...manifest.configs, ...manifest.retention]) }
+  const options = changesToKeep(own, original).map(
+    ({ name, value }) => `--set ${name}=${value.replaceAll(' ', '')}`,
+  )
+  if (options.length === 0) return
+  throw new KafkaError(
+    'INVALID_CONFIG',
+    `this cluster would delete records that its original has kept: loggerhead topic alter ${topic} ${options.join(' ')}`,
+  )
+}
+
+/** Throws if another cluster has uploaded a partition that is not tiered here, and has not deleted it. */
+export async function requireNoUploads(
+  { metadata }: TieredCluster,
+  partition: Partition,
+  archive: Archive,
+): Promise<void> {
+  const { topic, topicId, index } = partition
+  const { rival, purged } = await findRival(archive, ownHistory(metadata.tiers, topicId, index))
+  if (!rival || purged.includes(rival)) return
+  throw new KafkaError(
+    'INVALID_CONFIG',
+    `the bucket has records of this topic, which is not tiered here: loggerhead topic alter ${topic} --set remote.storage.enable=true`,
+  )
+}

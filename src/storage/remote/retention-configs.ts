@@ -1,0 +1,63 @@
+/**
+ * The topic settings that decide which records of a bucket are deleted. Each manifest has the values in
+ * force, because a restored cluster may have older settings, or brokers with other defaults. Pure.
+ */
+import type { LogSettings } from '../log/log-settings.ts'
+
+/** Values by the names of Kafka's topic settings. */
+export type RetentionConfigs = Readonly<Record<string, string>>
+
+export const KEEP_ALL: RetentionConfigs = {
+  'cleanup.policy': 'delete',
+  'retention.ms': '-1',
+  'retention.bytes': '-1',
+}
+
+/** The limits that belong to each cleanup policy. A higher one keeps more. */
+const LIMITS = {
+  delete: ['retention.ms', 'retention.bytes'],
+  compact: ['delete.retention.ms', 'min.compaction.lag.ms'],
+}
+const INT64_MAX = '9223372036854775807'
+
+export function retentionConfigsOf(settings: LogSettings): RetentionConfigs {
+  const text = (limit: number) => (Number.isSafeInteger(limit) ? String(limit) : INT64_MAX)
+  return {
+    'cleanup.policy': [settings.isCompacted && 'compact', settings.isDeleted && 'delete']
+      .filter(Boolean)
+      .join(),
+    'retention.ms': text(settings.retentionMs),
+    'retention.bytes': text(settings.retentionBytes),
+    'delete.retention.ms': text(settings.deleteRetentionMs),
+    'min.compaction.lag.ms': text(settings.minCompactionLagMs),
+  }
+}
+
+export function valuesByName(
+  configs: readonly { name: string; value: string | null }[],
+): Record<string, string> {
+  return Object.fromEntries(configs.map(({ name, value }) => [name, value ?? '']))
+}
+
+/**
+ * Returns the settings that `own` must take from `original` to delete nothing that `original` keeps. Both
+ * have all values of `retentionConfigsOf`.
+ */
+export function changesToKeep(own: RetentionConfigs, original: RetentionConfigs) {
+  const has = (configs: RetentionConfigs, policy: string) => configs['cleanup.policy']!.includes(policy)
+  const expires = has(own, 'delete') && LIMITS.delete.some(name => limitOf(own, name) < Infinity)
+  const takesPolicy =
+    (expires && !has(original, 'delete')) || (has(own, 'compact') && !has(original, 'compact'))
+  const lower = Object.entries(LIMITS)
+    .flatMap(([policy, names]) => (has(takesPolicy ? original : own, policy) ? names : []))
+    .filter(name => limitOf(own, name) < limitOf(original, name))
+  return [...(takesPolicy ? ['cleanup.policy'] : []), ...lower].map(name => ({
+    name,
+    value: original[name]!,
+  }))
+}
+
+function limitOf(configs: RetentionConfigs, name: string): number {
+  const limit = Number(configs[name])
+  return limit >= 0 && Number.isSafeInteger(limit) ? limit : Infinity
+}
