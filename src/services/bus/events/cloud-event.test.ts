@@ -202,11 +202,17 @@ test('a key, a header or an envelope that is too large to parse in one step give
 
 test('an event says that a limit has cost it attributes, and other headers take none of their room', () => {
   const large = 'x'.repeat((2 << 20) + 1)
+  const envelopeWith = (length: number, value: unknown) => ({
+    headers: headersOf({ 'content-type': STRUCTURED_TYPE }),
+    value: JSON.stringify(Object.fromEntries(Array.from({ length }, (_, at) => [`a${at}`, value]))),
+  })
   for (const record of [
     { key: large },
     { headers: headersOf({ ce_subject: large }) },
     { headers: Array.from({ length: 101 }, (_, at) => ({ key: `ce_a${at}`, value: 'x' })) },
     { headers: headersOf({ 'content-type': STRUCTURED_TYPE }), value: large },
+    envelopeWith(101, 'x'),
+    envelopeWith(1_001, null),
   ])
     expect(readBack(record).attributes.get('loggerheadtruncated')).toBe('true')
   const { type, loggerheadtruncated } = shown({ headers: headersOf({ a: large.slice(2), ce_type: 'own' }) })

@@ -44,6 +44,9 @@ export class InvalidEvent extends Error {
   override name = 'InvalidEvent'
 }
 
+/** The input may be a CloudEvent, but exceeds a limit of the bus. */
+class OversizedEvent extends InvalidEvent {}
+
 export const STRUCTURED_TYPE = 'application/cloudevents+json'
 export const BATCH_TYPE = 'application/cloudevents-batch+json'
 
@@ -124,8 +127,9 @@ function unwrap({ headers, value }: BatchRecord) {
   try {
     if (value && value.length > PARSED_BYTES_MAX) isTruncated = true
     else if (value) return { ...parseStructured(value), isTruncated: false }
-  } catch {
-    // It only claims to be an event.
+  } catch (error) {
+    // After any other error, it only claims to be an event.
+    isTruncated ||= error instanceof OversizedEvent
   }
   attributes.delete('datacontenttype')
   return { attributes, data: value, isTruncated }
@@ -299,7 +303,7 @@ export function parseStructured(bytes: Buffer): { attributes: Map<string, string
   let members = 0
   for (const quoted of parts) {
     // Members that are null do not count as attributes.
-    if (++members > MEMBERS_MAX) throw new InvalidEvent(`an event may have at most ${MEMBERS_MAX} members`)
+    if (++members > MEMBERS_MAX) throw new OversizedEvent(`an event may have at most ${MEMBERS_MAX} members`)
     const name: string = JSON.parse(quoted)
     const json = parts.next().value!
     if (name === 'data' || (name === 'data_base64' && json !== 'null')) payloads.set(name, json)
@@ -370,7 +374,7 @@ function add(attributes: Map<string, string>, name: string, value: string): void
   const fault = attributes.has(name) ? 'must occur only once' : faultOf(name, value)
   if (fault) throw new InvalidEvent(`${shown(name)} ${fault}`)
   if (attributes.set(name, value).size > ATTRIBUTES_MAX)
-    throw new InvalidEvent(`an event may have at most ${ATTRIBUTES_MAX} attributes`)
+    throw new OversizedEvent(`an event may have at most ${ATTRIBUTES_MAX} attributes`)
 }
 
 function requireComplete(attributes: Map<string, string>): Map<string, string> {
