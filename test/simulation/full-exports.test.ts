@@ -6,6 +6,7 @@
 import { expect, test } from 'vitest'
 import { blobPartitionOf, recordsOf } from '../support/blob-replicas.ts'
 import { createFileSystem, createVolume, NBD_PORT, NFS_PORT, playExports } from '../support/export-scene.ts'
+import { loggedLines } from '../support/logged-lines.ts'
 import { NbdClient } from '../support/nbd-client.ts'
 import { NfsClient } from '../support/nfs-client.ts'
 import type { SimulatedCluster } from '../support/simulated-cluster.ts'
@@ -140,12 +141,20 @@ test('a full follower is not deleted while it has the last good copy of a record
     await expectRecovery()
   }, THREE_BROKERS))
 
-test('a full follower with damage that no patch fits gives up its old folder for the new one', () =>
-  playExports(async ({ cluster }) => {
-    const { client, numbers, full, partitionOn, diskOf, expectRecovery } = await overfillFollower(cluster)
-    const { log } = partitionOn(full)
-    diskOf(full).flip(log.segments[0]!.path, 100_000)
-    log.damagedSegments.add(log.segments[0]!)
-    await client.remove(numbers.filter(number => number % 3 === 0))
-    await expectRecovery()
-  }, THREE_BROKERS))
+test('a full follower with damage that no patch fits gives up its old folder for the new one', async () => {
+  const { lines, logger } = loggedLines()
+  logger.limited = (_cause, fields, text) => logger.warn(fields, text)
+  await playExports(
+    async ({ cluster }) => {
+      const { client, numbers, full, partitionOn, diskOf, expectRecovery } = await overfillFollower(cluster)
+      const { log } = partitionOn(full)
+      diskOf(full).flip(log.segments[0]!.path, 100_000)
+      log.damagedSegments.add(log.segments[0]!)
+      diskOf(full).fail({ on: 'removeDirectory', path: /-broken$/, code: 'EACCES' })
+      await client.remove(numbers.filter(number => number % 3 === 0))
+      await expectRecovery()
+    },
+    { ...THREE_BROKERS, logger },
+  )
+  expect(lines).toContainEqual(expect.stringMatching(/refill-failed.*EACCES/))
+})

@@ -36,13 +36,21 @@ export class FullFollower {
 
   /** Called every few seconds while the disk is full. Never rejects. */
   async check(): Promise<void> {
-    const { clock } = this.#context
+    const { clock, logger } = this.#context
     const { log } = this.#partition
     if (log.durableEnd !== this.#progress.offset)
       this.#progress = { offset: log.durableEnd, atMs: clock.mono() }
     if (clock.mono() - this.#progress.atMs < STUCK_MS || !this.#isSpare()) return
-    // After an error, the next check tries again.
-    await this.#makeRoom().catch(() => {})
+    try {
+      await this.#makeRoom()
+    } catch (error) {
+      if (log.isClosed) return
+      logger.limited(
+        `refill-failed ${log.folder}`,
+        { event: 'refill-failed', partition: log.folder, error: String(error) },
+        `${log.path} has fallen behind on a full disk, and making room will be tried again: ${error}`,
+      )
+    }
   }
 
   async #makeRoom(): Promise<void> {
