@@ -105,12 +105,22 @@ function warningsOf(parts: WarningParts): [name: string, reason: string | undefi
     ['data folder', cluster.folderDoubt],
     ['clock', parts.time.problem],
     ['disk space', directories.flatMap(({ root }) => space.refusalOf(root) ?? []).join('; ')],
+    ['damaged copies', findDamagedCopies(parts)],
     ['disk speed', directories.flatMap(directory => findSlowness(directory) ?? []).join('; ')],
     ['syncs', findUnsynced(parts)],
     ['regions', parts.store.problem],
     ['groups', parts.overtaken.problem],
     ...parts.losses.warnings,
   ]
+}
+
+/** The broker keeps such a copy, because the other replicas may have damage that no read has found yet. */
+function findDamagedCopies({ directories, space }: WarningParts): string | undefined {
+  const paths = directories.flatMap(({ root, brokenPaths }) =>
+    space.find(root)?.isAlerting || space.refusalOf(root) ? brokenPaths : [],
+  )
+  if (paths.length === 0) return undefined
+  return `damaged copies take room that their new replicas may need. Add disk space, or move partitions to other brokers. A copy may have records that are damaged elsewhere, so keep it on another disk if you take it away: ${paths.slice(0, NAMES_MAX).join(', ')}`
 }
 
 function findSlowness({ root, journal: { syncMs } }: LogDirectory): string | undefined {

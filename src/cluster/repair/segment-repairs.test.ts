@@ -278,3 +278,30 @@ test('a metadata log with damage in a compacted segment is replaced', () =>
     },
     { 'loggerhead.scrub.interval.ms': 1_000, 'log.cleaner.backoff.ms': 500 },
   ))
+
+test('health names a damaged copy that takes the room of its replacement, until there is room for both', () =>
+  SimulatedCluster.play(
+    async cluster => {
+      const partition = await DamagedPartition.create(cluster)
+      for (let count = 0; count < 8; count++) await partition.append('k'.repeat(500_000))
+      await partition.settle()
+      const { disk } = cluster.hosts.get(1)!
+      const id = await loseSegment(cluster, partition)
+      const { totalBytes, availableBytes } = await disk.space('/')
+      disk.quotaBytes = totalBytes - availableBytes + (3 << 20)
+      await expect(entriesOf(partition.on(1))).rejects.toThrow('is missing')
+      await cluster.pause(30_000)
+      expect(partition.isReplaced(1, id)).toBe(false)
+      const broker = cluster.brokers.get(1)!
+      const warning = () => broker.health().find(({ name }) => name === 'damaged copies')?.reason
+      expect(warning()).toMatch(/Add disk space.*\/t-0\.\w{32}-broken$/)
+      disk.quotaBytes = totalBytes
+      await cluster.until(() => partition.isReplaced(1, id) && !warning())
+    },
+    {
+      ...NO_SCRUBBER,
+      'loggerhead.journal.bytes': 1 << 20,
+      'loggerhead.disk.reserve.bytes': 2 << 20,
+      'loggerhead.disk.reserve.ratio': 1,
+    },
+  ))

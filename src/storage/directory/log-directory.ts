@@ -636,6 +636,11 @@ export class LogDirectory {
     this.#background.add(this.#folders.removeDeleted())
   }
 
+  /** The folders that the last call of `removeBroken` has left. */
+  get brokenPaths(): readonly string[] {
+    return this.#folders.brokenPaths
+  }
+
   /** Returns whether the folder of a log's predecessor is still kept as `broken`. */
   hasBroken({ identity, topic }: PartitionLog): Promise<boolean> {
     return this.#folders.hasBroken(identity, topic)

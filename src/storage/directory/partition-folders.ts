@@ -30,6 +30,8 @@ export class PartitionFolders {
   readonly #logger: Logger
   /** True if the disk treats names that differ only in case as the same name. */
   ignoresCase = false
+  /** The folders that the last call of `removeBroken` has left. */
+  brokenPaths: readonly string[] = []
   /**
    * Names of all files in the directory, kept only during startup. Listing the directory again for each log
    * would take too long.
@@ -176,15 +178,16 @@ export class PartitionFolders {
 
   /** Deletes the `broken` folders that pass the test. Returns whether any is left. */
   async removeBroken(mayGo: (topicId: Buffer, partition: number) => boolean): Promise<boolean> {
-    let isLeft = false
+    const left = []
     for (const name of await this.#disk.list(this.#root)) {
       const parsed = parseFolderName(name)
       if (parsed?.stage !== 'broken') continue
       const topicId = Buffer.from(name.slice(name.lastIndexOf('.') + 1, name.lastIndexOf('-')), 'hex')
       if (mayGo(topicId, parsed.partition)) await this.#disk.removeDirectory(`${this.#root}/${name}`)
-      else isLeft = true
+      else left.push(`${this.#root}/${name}`)
     }
-    return isLeft
+    this.brokenPaths = left
+    return left.length > 0
   }
 
   /**
