@@ -217,6 +217,33 @@ test('while a suspect waits, one busy member is drained for a time', () =>
     expect(await a.fetch(1)).toBe('4')
   }))
 
+test.each([
+  { other: 'before', again: '0#2' },
+  { other: 'after', again: '0#2' },
+  { other: 'never', again: '' },
+])(
+  'a last delivery that expires is repeated once if it was not alone: another came $other',
+  ({ other, again }) =>
+    QueueScene.play(
+      { partitions: 2, group: { 'share.delivery.count.limit': 2, 'share.record.lock.duration.ms': 2_000 } },
+      async scene => {
+        const a = await scene.worker('a')
+        const fetchOther = () => scene.produce(1, 1).then(() => a.fetch())
+        await scene.produce(1)
+        await a.fetch()
+        if (other === 'before') await fetchOther()
+        await a.send('release', 0)
+        expect(await a.fetch()).toBe('0#2')
+        if (other === 'after') await fetchOther()
+        await a.send('renew', 0)
+        const later = []
+        for (let round = 0; round < 4; round++)
+          later.push(await scene.cluster.pause(2_500).then(() => a.fetch()))
+        expect(later.filter(one => one.startsWith('0')).join()).toBe(again)
+      },
+    ),
+)
+
 test('logs each record that is rejected, or whose last delivery is released, expires or loses its member', () =>
   QueueScene.play(
     { group: { 'share.delivery.count.limit': 2, 'share.record.lock.duration.ms': 2_000 } },
@@ -228,6 +255,8 @@ test('logs each record that is rejected, or whose last delivery is released, exp
       await a.send('release', 1, 3)
       expect(await a.fetch(2), 'released records are no suspects').toBe('1-2#2')
       await a.send('release', 1)
+      await scene.cluster.pause(3_500)
+      expect(await a.fetch(), 'it has not failed alone yet').toBe('2#2')
       await scene.cluster.pause(3_500)
       await a.fetch()
       a.connection.close()

@@ -17,6 +17,7 @@
 import { isPromise } from '../../base/built-ins.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { PartitionSlice } from '../../cluster/partitions/remote-reader.ts'
+import type { Selection } from '../../coordinator/delivery/share-partition.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { ShareFetch } from '../../protocol/messages/share-fetch.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
@@ -136,6 +137,7 @@ export class Acquisition {
     const { fetchesElsewhere } = this.#request
     const { memberId, suspectTurn, holdsSuspect } = session
     const now = this.#context.broker.clock.mono()
+    if (fetchesElsewhere) session.noteOtherWork()
     if (!holdsSuspect) suspectTurn.endIfLong(now)
     const othersFirst = now < suspectTurn.nextAt && partitions.some(({ queue }) => queue?.hasRecords)
     const oldest = othersFirst ? undefined : this.#findOldestSuspect(partitions)
@@ -300,9 +302,7 @@ export class Acquisition {
     this.throttleTimeMs = broker.throttle.fetched(this.#context, bytes)
     this.#isFull = this.throttleTimeMs > 0 || selection.isIsolated
     if (this.throttleTimeMs > 0) return false
-    queue.change((core, now) => core.lock(selection, this.#session.memberId, now))
-    this.#session.suspectQueue = this.#takesSuspect ? queue : undefined
-    this.#session.suspectTurn.noteLock(this.#takesSuspect, broker.clock.mono())
+    this.#handOut(queue, selection)
     queue.bytesPerRecord = bytes / batches.reduce((sum, { first, last }) => sum + last - first + 1, 0)
     queue.partition.traffic.fetchRequests++
     queue.partition.traffic.bytesOut += bytes
@@ -315,6 +315,21 @@ export class Acquisition {
     holder.held = [...(holder.held ?? []), ...slice.refs]
     holder.heldBytes += slice.bytes
     return true
+  }
+
+  /** Locks records for the member, and tracks whether its last deliveries run alone. */
+  #handOut(queue: Queue, selection: Selection<unknown>): void {
+    const session = this.#session
+    const hasLast =
+      !this.#takesSuspect && selection.acquired.some(one => queue.core!.isLastDelivery(one.deliveryCount))
+    const hasNeighbours =
+      hasLast && (selection.size > 1 || this.#request.fetchesElsewhere || session.holdsRecords)
+    session.noteOtherWork() // for the records that it holds already
+    queue.change((core, now) => core.lock(selection, session.memberId, now))
+    if (hasNeighbours) queue.core?.noteNeighbours(session.memberId)
+    else if (hasLast) session.lastDeliveryQueue = queue
+    session.suspectQueue = this.#takesSuspect ? queue : undefined
+    session.suspectTurn.noteLock(this.#takesSuspect, this.#context.broker.clock.mono())
   }
 
   /** Resolves when it is the turn of this fetch in a queue, when its session is over, or after `ms`. */

@@ -52,6 +52,8 @@ export class ShareSession {
   formerQueues = new Map<string, Queue>()
   /** The queue from which the member has got a suspect, and no record since. */
   suspectQueue: Queue | undefined
+  /** The same for the last delivery of a record that is no suspect. */
+  lastDeliveryQueue: Queue | undefined
   readonly suspectTurn = new SuspectTurn()
   nextEpoch = 1
   isOver = false
@@ -80,6 +82,12 @@ export class ShareSession {
 
   get holdsSuspect(): boolean {
     return this.suspectQueue?.core?.hasLocksOf(this.memberId) ?? false
+  }
+
+  /** Called when the member has other work, which could be the reason if a last delivery fails. */
+  noteOtherWork(): void {
+    this.lastDeliveryQueue?.core?.noteNeighbours(this.memberId)
+    this.lastDeliveryQueue = undefined
   }
 }
 
@@ -116,6 +124,7 @@ export class ShareSessions {
     this.#counts.add(owner, 1)
     if (old) session.formerQueues = old.formerQueues
     session.suspectQueue = old?.suspectQueue
+    session.lastDeliveryQueue = old?.lastDeliveryQueue
     this.#sessions.set(name, session)
     this.#bind(session, connection)
     return session

@@ -492,3 +492,61 @@ test.each([{ replicas: [[1]] }, { replicas: THREE_LEADERS }])(
       await cluster.until(() => scene.confirmed.includes('suspect accept'))
     }, replicas),
 )
+
+test.each([{ replicas: [[1]] }, { replicas: THREE_LEADERS }])(
+  'a job that has thrown does not lose its last attempt to the crash of another: $replicas.length leaders',
+  ({ replicas }) =>
+    play(async (scene, cluster) => {
+      const options = { concurrency: 5, config: { 'share.delivery.count.limit': 2 } }
+      await scene.add(['good'], 0)
+      await scene.work(() => (scene.calls.length === 1 ? Promise.reject('busy') : never()), options, 'dead')
+      await cluster.until(() => scene.calls.includes('good#2'))
+      await scene.add(['poison'], replicas.length - 1)
+      await cluster.until(() => scene.calls.includes('poison#1'))
+      scene.hosts.get('dead')!.kill()
+      await scene.work(() => {}, options)
+      await cluster.until(() => scene.confirmed.includes('good accept'))
+    }, replicas),
+)
+
+test.each([
+  { fate: 'ends', withinMs: 1_000 },
+  { fate: 'has hung for five minutes', withinMs: 300_000 },
+])('a suspect waits until a handler that has timed out $fate', ({ fate, withinMs }) =>
+  play(async (scene, cluster) => {
+    const options = { concurrency: 2, jobTimeoutMs: 1_000, config: { 'share.delivery.count.limit': 2 } }
+    const ending = Promise.withResolvers<void>()
+    await scene.add(['slow', 'good'])
+    await scene.work(never, options, 'dead')
+    await cluster.until(() => scene.calls.length === 2)
+    scene.hosts.get('dead')!.kill()
+    await scene.work(({ value }) => String(value) === 'slow' && ending.promise, options)
+    await cluster.pause(10_000)
+    expect(scene.calls.slice(2)).toEqual(['slow#2'])
+    if (fate === 'ends') ending.resolve()
+    await cluster.until(() => scene.confirmed.includes('good accept'), withinMs)
+  }),
+)
+
+test('a suspect stays alone when its worker gets a partition of a second leader', () =>
+  play(
+    async (scene, cluster) => {
+      const options = { concurrency: 5, config: { 'share.delivery.count.limit': 2 } }
+      const ending = Promise.withResolvers<void>()
+      await scene.add(['suspect'])
+      await scene.work(never, options, 'dead')
+      await cluster.until(() => scene.calls.length === 1)
+      await scene.work(() => ending.promise, options)
+      scene.hosts.get('dead')!.kill()
+      await cluster.until(() => scene.calls.length === 2)
+      const topics = [{ name: 'jobs', count: 2, assignments: [{ brokerIds: [1] }] }]
+      await cluster.client.ask(CreatePartitions, { topics, timeoutMs: 5_000, validateOnly: false })
+      await cluster.pause(1_000)
+      await scene.add(['other'], 1)
+      await cluster.pause(10_000)
+      expect(scene.calls).toEqual(['suspect#1', 'suspect#2'])
+      ending.resolve()
+      await scene.confirm(2)
+    },
+    [[3]],
+  ))

@@ -4,7 +4,8 @@
  * Invariants:
  *
  * - A job takes one place from its fetch until its handler ends, even after its lock is lost. Only a handler
- *   that exceeds the job timeout loses its place, because nothing can stop it.
+ *   that exceeds the job timeout loses its place, because nothing can stop it. It could still crash the
+ *   process, so suspects wait for it.
  * - Once a job's signal is aborted, the result of its handler is ignored.
  * - Each job that goes wrong is reported.
  */
@@ -72,6 +73,8 @@ export interface Worker extends AsyncDisposable {
 
 const JOB_TIMEOUT_MS = 300_000
 const CLOSE_TIMEOUT_MS = 30_000
+/** Suspects wait this long for a handler that has timed out. It may never end. */
+const OVERDUE_MS = 300_000
 
 /**
  * Starts a worker, which then owns the client. `onError` must not throw. `confirmed` is called when the
@@ -111,6 +114,8 @@ class JobRunner implements Worker {
   readonly #jobTimeoutMs: number
   /** The jobs that have a place, oldest first. So one timer serves all their timeouts. */
   readonly #running = new Map<Delivery, { job: RunningJob; deadlineMs: number }>()
+  /** The handlers that have timed out and not ended. Each timer ends the wait for one. */
+  readonly #overdue = new Map<Delivery, Timer>()
   #timeout: Timer | undefined
   #closing: Promise<void> | undefined
   #onIdle = () => {}
@@ -129,7 +134,7 @@ class JobRunner implements Worker {
       topics: [...new Set(topics)],
       deliver: delivery => (this.#isOver ? delivery.acknowledge('release') : this.#run(delivery)),
       lost: (delivery, reason, outcome) => this.#lost(delivery, reason, outcome),
-      isWorking: () => this.#running.size > 0,
+      isWorking: () => this.#running.size + this.#overdue.size > 0,
       failed: onError,
       ...(confirmed && { confirmed }),
     })
@@ -170,6 +175,7 @@ class JobRunner implements Worker {
     this.#isOver = true
     timer?.cancel()
     this.#timeout?.cancel()
+    for (const wait of this.#overdue.values()) wait.cancel()
     const what = `it was still running ${closeTimeoutMs} ms after the worker began to close (closeTimeoutMs)`
     for (const [delivery, { job }] of this.#running)
       this.#abandon(delivery, new JobError('closed', job, what))
@@ -207,6 +213,8 @@ class JobRunner implements Worker {
   }
 
   #free(delivery: Delivery): void {
+    this.#overdue.get(delivery)?.cancel()
+    this.#overdue.delete(delivery)
     if (!this.#running.delete(delivery)) return
     this.#consumer.request(1)
     if (this.#running.size === 0) this.#onIdle()
@@ -243,6 +251,8 @@ class JobRunner implements Worker {
       for (const [delivery, { job, deadlineMs }] of this.#running) {
         if (deadlineMs > this.#clock.mono()) break
         this.#abandon(delivery, new JobError('timed-out', job, what))
+        const forget = () => this.#free(delivery)
+        this.#overdue.set(delivery, this.#clock.after(OVERDUE_MS, forget, 'job-overdue'))
       }
       this.#timeout = undefined
       this.#watchTimeouts()

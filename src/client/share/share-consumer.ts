@@ -242,6 +242,8 @@ export class ShareConsumer {
     this.#fetching.delete(session)
     // Another member was quicker to take the suspect.
     if (session === this.#isolated && !session.hasSuspect) this.#isolated = undefined
+    // A second leader may appear while the suspect runs.
+    if (isAlone && session.hasSuspect && deliveries.length > 0) this.#isolated = session
     this.request(count - deliveries.length)
     for (const delivery of deliveries) this.#options.deliver(delivery)
     this.#options.fetched?.()

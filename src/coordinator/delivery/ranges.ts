@@ -33,6 +33,8 @@ export interface Status {
   readonly label: string
   /** The end of the lock or of the back-off, on the monotonic clock. */
   readonly until: number
+  /** Whether this is a last delivery, and its member has had other work meanwhile. */
+  readonly hasNeighbours: boolean
 }
 
 export interface Range {
@@ -42,7 +44,7 @@ export interface Range {
 }
 
 export function statusOf(state: OffsetState, count: number, label = '', until = Infinity): Status {
-  return { state, count, label, until }
+  return { state, count, label, until, hasNeighbours: false }
 }
 
 export const FINISHED = statusOf('finished', 0)
@@ -162,5 +164,12 @@ function rangeOf(first: number, last: number, status: Status): Range {
 }
 
 function isSame(a: Status, b: Status): boolean {
-  return a === b || (a.state === b.state && a.count === b.count && a.label === b.label && a.until === b.until)
+  return (
+    a === b ||
+    (a.state === b.state &&
+      a.count === b.count &&
+      a.label === b.label &&
+      a.until === b.until &&
+      a.hasNeighbours === b.hasNeighbours)
+  )
 }

@@ -14,7 +14,8 @@
  *
  * A record is a suspect if it has one delivery left, and the one before has ended without an acknowledgement.
  * It may have crashed or frozen its member, or only have run beside a record that did. So it gets a member to
- * itself, and the records after it do not wait for that (decision 0109).
+ * itself, and the records after it do not wait for that (decision 0109). Other last deliveries may have
+ * neighbours. If such a one ends without an acknowledgement, it does not count, and leaves a suspect.
  *
  * Invariants:
  * 1. An offset has at most one owner.
@@ -192,6 +193,19 @@ export class SharePartition {
     this.#group.counts.delivered += size
   }
 
+  /** Returns whether a record is given up if the delivery with this number fails. */
+  isLastDelivery(count: number): boolean {
+    return count >= this.#group.settings.deliveryLimit && !this.#group.settings.retriesForever
+  }
+
+  /** Notes that the last deliveries which a member holds do not run alone. It must hold no suspect. */
+  noteNeighbours(memberId: string): void {
+    this.ranges.update(0, Infinity, ({ status }) => {
+      const isHeld = status.state === 'acquired' && status.label === memberId
+      return isHeld && this.isLastDelivery(status.count) ? { ...status, hasNeighbours: true } : undefined
+    })
+  }
+
   /**
    * Finishes the available offsets from `first` to `last`, which have no records. `first` was in reach. Those
    * that had records before are given up.
@@ -335,16 +349,16 @@ export class SharePartition {
         return this.#release(range, now)
       case 'reject':
         return this.#reject(range, REJECTED)
-      case 'renew': {
-        const { count, label } = range.status
-        return statusOf('acquired', count, label, this.#deadline(now + this.#group.settings.lockMs))
-      }
+      case 'renew':
+        return { ...range.status, until: this.#deadline(now + this.#group.settings.lockMs) }
     }
   }
 
   /** Releases records that their member has not acknowledged. */
   #abandon(range: Range, now: number): Status {
-    return this.#release(range, now, this.#suspicionAfter(range.status.count))
+    const { count, hasNeighbours } = range.status
+    if (!hasNeighbours) return this.#release(range, now, this.#suspicionAfter(count))
+    return this.#release({ ...range, status: statusOf('acquired', count - 1) }, now, SUSPECT)
   }
 
   #suspicionAfter(count: number): string {
@@ -358,7 +372,7 @@ export class SharePartition {
 
   #release(range: Range, now: number, label = ''): Status {
     const { count } = range.status
-    if (count >= this.#group.settings.deliveryLimit && !this.#group.settings.retriesForever) {
+    if (this.isLastDelivery(count)) {
       this.#giveUp(range, 'exhausted')
       return this.#reject(range, EXHAUSTED)
     }

@@ -24,6 +24,10 @@ function start(sentAt: number, offset: number, letters = 0) {
 }
 
 const unanswered = (outcome: string, more = {}) => ({ acknowledgement: { outcome, sentAt: 12, ...more } })
+const lastDeliveries = (...times: number[]) => ({
+  deliveries: times.map(at => got(at, 3, undefined, { term: 1 })),
+  letters: [letter],
+})
 const accepted = [got(10, 1, 'accept')]
 const latest = { reset: 'latest', openedAt: { 0: 10 } } as const
 
@@ -49,6 +53,7 @@ test.each<Case>([
     'a second owner after the lock may have ended',
     { deliveries: [got(10, 1, undefined, { term: 1, heldUntil: 21 }), got(20, 2, 'accept', { term: 1 })] },
   ],
+  ['a last delivery that is repeated', lastDeliveries(10, 20)],
   ['a letter for a record whose deliveries were all lost', { letters: [letter] }],
   [
     'two letters for a rejected record',
@@ -78,6 +83,7 @@ const broken: Record<string, Case[]> = {
   counts: [
     ['a forgotten release', { deliveries: [got(10, 1, 'release'), got(20, 1, 'accept')] }],
     ['a count that falls', { deliveries: [got(10, 2), got(20, 1, 'accept')] }],
+    ['a last delivery that is repeated twice', lastDeliveries(10, 20, 30)],
     ['a count above the limit', { deliveries: [got(10, 4, 'accept')] }],
     [
       'the same count twice in a term',

@@ -27,6 +27,9 @@ export function checkWorkers(history: WorkerHistory): WorkerVerdict {
     [...facts.deliveries.values()].flatMap(all =>
       all.flatMap(one => all.flatMap(other => (one !== other && judge(one, other)) || [])),
     )
+  const mayRepeat = (one: Delivery) =>
+    one.count === history.deliveryLimit &&
+    facts.deliveriesOf(one).filter(other => other.count === one.count && isSameTerm(one, other)).length <= 2
   return {
     owners: pairs(
       (one, other) =>
@@ -42,7 +45,10 @@ export function checkWorkers(history: WorkerHistory): WorkerVerdict {
         `${describe(later)}, after the ${one.acknowledgement!.outcome} of ${one.worker} was confirmed`,
     ),
     counts: [
-      ...pairs((one, later) => isCountWrong(one, later) && `${describe(later)}, after ${describe(one)}`),
+      ...pairs(
+        (one, later) =>
+          isCountWrong(one, later, mayRepeat(one)) && `${describe(later)}, after ${describe(one)}`,
+      ),
       ...history.deliveries.filter(({ count }) => count < 1 || count > history.deliveryLimit).map(describe),
     ],
     unfinished: facts.due
@@ -119,11 +125,16 @@ function* findWrongStarts({ starts, deliveries, openedAt }: WorkerHistory, facts
   }
 }
 
-/** A new leader does not count the last delivery, unless its release was stored. */
-function isCountWrong(one: Delivery, later: Delivery): boolean {
+/**
+ * A new leader does not count the latest delivery, unless its release was stored. Within a term, only the
+ * delivery at the limit may repeat, once: it may have failed because of a neighbour.
+ */
+function isCountWrong(one: Delivery, later: Delivery, mayRepeat: boolean): boolean {
   const isLater = later.sentAt > one.receivedAt
   if (later.count < one.count) return isLater
-  return later.count === one.count && (isSameTerm(one, later) || isConfirmedBefore(one, later))
+  return (
+    later.count === one.count && ((isSameTerm(one, later) && !mayRepeat) || isConfirmedBefore(one, later))
+  )
 }
 
 function isFinal({ acknowledgement, count }: Delivery, { deliveryLimit }: WorkerHistory): boolean {
