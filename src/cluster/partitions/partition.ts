@@ -495,7 +495,7 @@ export class Partition {
       if (!this.replica.isServing || term !== this.leaderEpoch) return undefined
       skipLostOffsets(this.replica, this.#clock)
       if (endOffset !== this.log.endOffset) return undefined
-      if (this.replica.isReplicated) this.replica.followers?.requireInSync(this.rules.minInsyncReplicas)
+      this.replica.followers?.requireInSync(this.rules.minInsyncReplicas)
       const { flight } = this.replica.append(batch, ref)
       return { committed: this.#whenAcked(flight.committed, this.log.endOffset, this.rules) }
     })
