@@ -1,10 +1,12 @@
 import { expect, test } from 'vitest'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { backUpHost, restoreHost } from '../../../test/support/simulated-restore.ts'
 import { ConfigResource } from '../../cluster/metadata/metadata.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { CreatePartitions } from '../../protocol/messages/create-partitions.ts'
 import { DeleteTopics } from '../../protocol/messages/delete-topics.ts'
 import { Fetch } from '../../protocol/messages/fetch.ts'
+import { FindCoordinator } from '../../protocol/messages/find-coordinator.ts'
 import { IncrementalAlterConfigs } from '../../protocol/messages/incremental-alter-configs.ts'
 import { Metadata } from '../../protocol/messages/metadata.ts'
 
@@ -51,3 +53,23 @@ test('without access rules, another machine neither reads, configures nor delete
     ]
     for (const { errorCode } of outcomes) expect(errorCode).toBe(ErrorCode.TOPIC_AUTHORIZATION_FAILED)
   }))
+
+test('the first group and the first transaction of a restored cluster wait for the missing brokers', () =>
+  SimulatedCluster.play(
+    async cluster => {
+      const backup = await backUpHost(cluster.hostFor(1), ['/data'])
+      for (const host of cluster.hosts.values()) host.loseDisk()
+      await restoreHost(cluster.hostFor(1), backup)
+      await cluster.start(1)
+      const find = async (keyType: number) =>
+        (await cluster.ask(1, FindCoordinator, { keyType, coordinatorKeys: ['a'] })).coordinators[0]
+      for (const keyType of [0, 1])
+        expect(await find(keyType)).toMatchObject({
+          errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE,
+          errorMessage: expect.stringContaining('recovered without broker'),
+        })
+      await cluster.start(2)
+      for (const keyType of [0, 1]) expect(await find(keyType)).toMatchObject({ errorCode: ErrorCode.NONE })
+    },
+    { 'offsets.topic.num.partitions': 1, 'transaction.state.log.num.partitions': 1 },
+  ))

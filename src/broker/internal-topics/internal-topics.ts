@@ -166,7 +166,15 @@ export class InternalTopics {
 
   async #create(topic: InternalTopic): Promise<TopicImage> {
     if (topic.isBlobLog) throw new KafkaError('UNKNOWN_TOPIC_OR_PARTITION') // only its service creates one
-    return this.#options.topicCreation.createOnUse(topic.name, this.#shapeOf(topic))
+    const { cluster, topicCreation } = this.#options
+    try {
+      return await topicCreation.createOnUse(topic.name, this.#shapeOf(topic))
+    } catch (error) {
+      // Clients give up after this error, but the missing brokers of a cluster may be about to start.
+      if (cluster.hasOthers && error instanceof KafkaError && error.error === 'INVALID_REPLICATION_FACTOR')
+        throw new KafkaError('COORDINATOR_NOT_AVAILABLE', error.message)
+      throw error
+    }
   }
 
   #shapeOf(topic: InternalTopic): Partial<WantedTopic> {
