@@ -58,7 +58,7 @@ interface Adoption {
 
 const NOTHING_NEWER = 'the bucket has nothing newer'
 
-/** Returns a sentence about the outcome. Throws POLICY_VIOLATION or INVALID_CONFIG if records would be lost. */
+/** Returns the outcome in words. Throws POLICY_VIOLATION or INVALID_CONFIG if records would be lost. */
 export async function adopt(
   context: TierContext,
   partition: Partition,

@@ -87,7 +87,7 @@ const ManifestBody = message('RemoteManifest', {
     dropped: arrayOf({ name: string, atMs: int64, takesPieces: bool, waitedMs: int64.default(0).tagged(0) }),
     /** As `cleanedTo`, but it includes a cleaning that is not finished. */
     cleaningTo: int64.default(0).tagged(0),
-    /** The `RetentionConfigs` in force, including inherited ones. Empty if an earlier version has written it. */
+    /** The `RetentionConfigs` in force, including inherited ones. Earlier versions wrote none. */
     retention: arrayOf({ name: string, value: string }).tagged(1),
   },
 })
