@@ -236,6 +236,7 @@ class Append {
         ? this.#appendAfter(verification, partition, batch, budget)
         : this.#append(partition, batch, budget)
     } catch (error) {
+      if (records) noteRefusal(topic, index, records, error, context)
       this.fail(error)
     }
     this.#traffic.produceRequests++
@@ -326,6 +327,24 @@ function findPartition(topic: ProduceTopic, index: number, context: RequestConte
   }
   requireTopicIdRight(context, Operation.WRITE, topic.topicId)
   return partitions.requireById(topic.topicId, index)
+}
+
+/** The cause of a refusal may be gone when the producer's next batch arrives, which must not overtake it. */
+function noteRefusal(
+  topic: ProduceTopic,
+  index: number,
+  batch: Buffer,
+  error: unknown,
+  context: RequestContext,
+): void {
+  const { metadata, partitions } = context.broker.cluster
+  const image = context.version < 13 ? metadata.findTopic(topic.name) : metadata.findTopicById(topic.topicId)
+  if (!image) return
+  partitions.postponed.note(
+    partitions.find(image.name, index) ?? { topicId: image.topicId, index },
+    batch,
+    error,
+  )
 }
 
 /** Returns the batch, unless the broker refuses it whatever its records are. */

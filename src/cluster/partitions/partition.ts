@@ -14,7 +14,7 @@ import { isPromise } from '../../base/built-ins.ts'
 import type { Clock } from '../../base/clock.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import { errorCodeOf } from '../../protocol/error-code-of.ts'
-import { ErrorCode, type ErrorName, isRetriable, KafkaError } from '../../protocol/errors.ts'
+import { ErrorCode, type ErrorName, KafkaError } from '../../protocol/errors.ts'
 import { GROUP_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { type Gap, offsetsBetween } from '../../protocol/offset-gaps.ts'
 import {
@@ -104,7 +104,7 @@ export class Partition {
   readonly #appends = new Semaphore(1)
   readonly #watchers = new Set<() => void>()
   readonly #verifier = new TransactionVerifier()
-  #postponed: PostponedBatches | undefined
+  readonly #postponed: PostponedBatches
   readonly replica: Replica
   /** Resolves when what depends on this partition is ready, after this broker has begun to lead it. */
   ready: Promise<void> = READY
@@ -124,6 +124,7 @@ export class Partition {
     clock: Clock,
     traffic = new TopicTraffic(),
     validator = new BatchValidator(clock),
+    postponed = new PostponedBatches(clock),
   ) {
     this.topic = names.topic
     this.topicId = names.topicId
@@ -132,6 +133,7 @@ export class Partition {
     this.#clock = clock
     this.traffic = traffic
     this.#validator = validator
+    this.#postponed = postponed
     this.replica = replica
     this.#watchLog()
   }
@@ -326,10 +328,7 @@ export class Partition {
 
   /** Throws the error of a batch, and remembers if its producer will send it again. */
   #postpone(batch: Buffer, error: unknown): never {
-    if (isRetriable(errorCodeOf(error)) && !this.log.producers.has(producerIdOf(batch, 0))) {
-      this.#postponed ??= new PostponedBatches()
-      this.#postponed.note(batch)
-    }
+    this.#postponed.note(this, batch, error)
     throw error
   }
 
@@ -345,7 +344,7 @@ export class Partition {
     if (this.replica.jump && !rules.hasOwnCounters) skipLostOffsets(this.replica, this.#clock)
     skipOffsets(this.replica, this.offsetFloor, this.#clock)
     if (producerIdOf(batch, 0) !== NO_PRODUCER_ID) {
-      if (this.#postponed && !log.producers.has(producerIdOf(batch, 0))) this.#postponed.requireTurn(batch)
+      if (!log.producers.has(producerIdOf(batch, 0))) this.#postponed.requireTurn(this, batch)
       const verdict = log.producers.check(batch, 0)
       if (verdict.kind === 'append') this.#enterTransaction(batch)
       else {

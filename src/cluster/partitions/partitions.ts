@@ -37,6 +37,7 @@ import type { GapRecorder } from './gap-recorder.ts'
 import { trySkippingLostOffsets } from './offset-jump.ts'
 import { Partition, type PartitionRules } from './partition.ts'
 import { PartitionTier } from './partition-tier.ts'
+import { PostponedBatches } from './postponed-batches.ts'
 import type { TierRecords } from './tier-records.ts'
 import { TopicTraffic } from './topic-traffic.ts'
 
@@ -71,6 +72,7 @@ export class Partitions {
   /** Connects the replicas with those of other brokers. Undefined if there are no others. */
   readonly #replicas: Replicas | undefined
   readonly validator: BatchValidator
+  readonly postponed: PostponedBatches
   /**
    * Number of new replicas that were placed in a directory but are not open yet. `place` counts them too, so
    * that the partitions of a new topic are spread over all directories.
@@ -120,6 +122,7 @@ export class Partitions {
     this.#alone = { version: 0, members: [replicaIdOf({ nodeId, joinedVersion: 0 })], learners: [] }
     this.#clock = clock
     this.validator = new BatchValidator(clock)
+    this.postponed = new PostponedBatches(clock)
   }
 
   *[Symbol.iterator](): Iterator<Partition> {
@@ -497,7 +500,15 @@ export class Partitions {
     replica.hasReadLeases = hasReadLeases ?? false
     const names = { topic: topic.name, topicId: topic.topicId, index }
     const traffic = this.#trafficOf(topic.name)
-    const partition = new Partition(names, replica, rules, this.#clock, traffic, this.validator)
+    const partition = new Partition(
+      names,
+      replica,
+      rules,
+      this.#clock,
+      traffic,
+      this.validator,
+      this.postponed,
+    )
     this.#followTiering(partition)
     replica.onServing = isServing => {
       if (isServing) this.#skipLostOffsets(partition)
