@@ -7,7 +7,8 @@
  * leader that has all of them. Type 100 is our own: it also begins a partition again that has no copy left.
  *
  * Types 101 to 104 are our own too. The leader of a tiered partition takes over from the leader in another
- * cluster that has last written to the bucket (`cluster/tier/adoption`).
+ * cluster that has last written to the bucket (`cluster/tier/adoption`). Without partitions, they only check
+ * that the client sees all topics that may need this.
  *
  * With the tagged field `subscription`, the cluster takes over a push subscription of a lost one instead.
  *
@@ -22,7 +23,9 @@ import type { AdoptionOptions } from '../../cluster/tier/adoption.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import { ElectionType, ElectLeaders } from '../../protocol/messages/elect-leaders.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
-import type { BrokerContext } from '../context.ts'
+import { Operation } from '../../security/acl.ts'
+import type { BrokerContext, RequestContext } from '../context.ts'
+import { isGrantedOnTopic } from '../requests/access.ts'
 import { handler } from '../requests/handler.ts'
 import { budgetOf } from '../requests/metered-request.ts'
 import { type WireError, wireErrorOf } from '../requests/wire-error.ts'
@@ -45,7 +48,8 @@ export const electLeaders = handler(ElectLeaders, {
     const { broker } = context
     if (subscription) return { replicaElectionResults: [], ...(await takeOver(subscription, broker)) }
     const adoption = ADOPTIONS[electionType]
-    if (adoption) return adoptAll(topicPartitions ?? [], adoption, broker)
+    if (adoption)
+      return topicPartitions?.length ? adoptAll(topicPartitions, adoption, broker) : checkVisibility(context)
     if (![PREFERRED, UNCLEAN, UNCLEAN_OR_EMPTY].some(type => type === electionType)) {
       const errorMessage = `Unknown election type ${electionType}`
       const refusal = { errorCode: ErrorCode.INVALID_REQUEST, errorMessage }
@@ -96,6 +100,16 @@ async function findDue(type: number, { cluster, turnBudget }: BrokerContext): Pr
     await turnBudget.pause()
   }
   return topics
+}
+
+async function checkVisibility(context: RequestContext) {
+  const { cluster, internalTopics, turnBudget } = context.broker
+  for (const { name } of [...cluster.metadata.topics]) {
+    if (!internalTopics.find(name) && !isGrantedOnTopic(context, Operation.DESCRIBE, name))
+      return { errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED, replicaElectionResults: [] }
+    await turnBudget.pause()
+  }
+  return { replicaElectionResults: [] }
 }
 
 async function adoptAll(topics: Topics, options: AdoptionOptions, broker: BrokerContext) {

@@ -15,7 +15,7 @@ import { describeFile } from '../dump/file-dump.ts'
 const cli = (line: string, input = '') => runCommand(line.split(' '), { input })
 
 /** Starts a broker whose store has two pieces of orders-0: `a b`, and `aborted (marker) c`. */
-async function start() {
+async function start(settings = {}) {
   const folder = await temporaryFolder()
   const url = `file://${folder}/store`
   const config = {
@@ -24,6 +24,7 @@ async function start() {
     'loggerhead.remote.upload.interval.ms': 0,
     'remote.log.manager.task.interval.ms': 20,
     'transaction.state.log.num.partitions': 1,
+    ...settings,
   }
   const startOn = async (name: string) =>
     (await startLiveBroker({ dataDir: join(folder, name), config })).broker
@@ -139,6 +140,22 @@ test('an adoption waits until the copy has the longer retention of its original'
   await run(remedy)
   expect((await run('remote adopt --yes')).code).toBe(0)
   expect((await run('consume orders --exit --read-committed')).lines).toEqual(['a', 'b', 'c'])
+})
+
+test('a user who cannot see every topic adopts nothing', async () => {
+  const { folder, broker, startOn } = await start({
+    'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+    'allow.everyone.if.no.acl.found': true,
+  })
+  await cli(`backup ${folder}/backup --data ${folder}/data`)
+  await broker.close()
+  const restored = await startOn('backup')
+  const run = (line: string) => cli(`${line} -b ${restored.address}`)
+  await run('acl create --allow-principal ann --operation all --topic orders')
+  const { code, notes } = await run('remote adopt --yes')
+  expect([code, notes.join()]).toEqual([1, expect.stringContaining('DESCRIBE on all topics')])
+  await run('acl create --allow-principal ANONYMOUS --operation all --topic orders')
+  expect((await run('remote adopt --yes')).code).toBe(0)
 })
 
 test('brings deleted records back under another name', async () => {

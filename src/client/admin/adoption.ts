@@ -21,12 +21,22 @@ export interface Adopted extends TopicPartition {
 }
 
 /**
+ * Throws unless the user may adopt, and sees all topics. `adoptBucket` cannot ask for a hidden topic, whose
+ * consumers would then pass the records of the bucket.
+ */
+export async function requireAdoptionRights(client: KafkaClient): Promise<void> {
+  const request = { electionType: ElectionType.ADOPT, topicPartitions: [] }
+  const { errorCode } = await client.retry(async () => (await client.toAny()).request(ElectLeaders, request))
+  requireSuccess(errorCode, 'an adoption needs ALTER on the cluster, and DESCRIBE on all topics')
+}
+
+/**
  * Asks the leaders of all tiered partitions to continue what the bucket has. If all of them do, the cluster
  * may write to the bucket again. Without `isForced`, a leader refuses if records would be lost. With
  * `discards`, it keeps only the records of its own cluster.
  *
  * The original may have tiered more topics since the copy was made. So the other leaders are asked too, but
- * only their refusals are returned. With `isForced`, these records stay in the bucket.
+ * only those that find such records are returned. With `isForced`, these records stay in the bucket.
  */
 export async function adoptBucket(
   client: KafkaClient,
@@ -47,9 +57,9 @@ export async function adoptBucket(
     const outcomes = await askLeaders(client, some, (connection, led) => ask(connection, electionType, led))
     for (const [at, { topic, partition }] of some.entries()) {
       const outcome = outcomes[at]!
-      if (tiered.has(topic)) adopted.push({ topic, partition, outcome })
-      else if (outcome instanceof KafkaError)
-        adopted.push({ topic, partition, outcome: isForced ? `left out: ${outcome.message}` : outcome })
+      const isLeftOut = isForced && !tiered.has(topic) && outcome instanceof KafkaError
+      if (tiered.has(topic) || outcome !== '')
+        adopted.push({ topic, partition, outcome: isLeftOut ? `left out: ${outcome.message}` : outcome })
     }
   }
   if (adopted.some(({ outcome }) => outcome instanceof KafkaError)) return adopted

@@ -333,7 +333,8 @@ async function hasBatch(archive: Archive, manifest: Manifest, head: Buffer, log:
     batch.recordCountOf(bytes, at) < batch.recordCountOf(head, 0) ||
     (batch.hasDeleteHorizon(bytes, at) && batch.maxTimestampOf(bytes, at) === batch.maxTimestampOf(head, 0))
   const epoch = manifest.epochs.findLast(({ startOffset }) => startOffset <= offset)?.epoch
-  return log.settings.isCompacted && isRewritten && epoch === batch.leaderEpochOf(head, 0)
+  const isCompacted = log.settings.isCompacted || offset < compactedBy(manifest)
+  return isCompacted && isRewritten && epoch === batch.leaderEpochOf(head, 0)
 }
 
 function rangeText(from: number, to: number): string {

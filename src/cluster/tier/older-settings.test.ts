@@ -3,6 +3,7 @@ import { expect, test } from 'vitest'
 import { backUpHost, restoreHost } from '../../../test/support/simulated-restore.ts'
 import { runAlterCommand, TierScene } from '../../../test/support/tier-scene.ts'
 import { alterConfigs } from '../../client/admin/configs.ts'
+import { buildBatch } from '../../protocol/record.ts'
 import { formatManifest, parseManifest } from '../../storage/remote/manifest.ts'
 import { idOfManifest } from '../../storage/remote/names.ts'
 
@@ -16,14 +17,14 @@ async function restoreAfter({ cluster }: TierScene, original: () => Promise<unkn
 }
 
 /** Expects a refusal that asks for `options`, and all records once they are set. */
-async function expectKeptWith(scene: TierScene, options: string): Promise<void> {
+async function expectKeptWith(scene: TierScene, options: string, kept = ['a1', 'a2']): Promise<void> {
   const [refusal] = await scene.adopt()
   expect(refusal).toMatch(new RegExp(`^refused: .*: loggerhead topic alter t ${options}$`))
   await scene.cluster.pause(3_000)
   await runAlterCommand(scene.cluster.client, refusal!)
   expect(await scene.adopt()).toEqual([expect.not.stringContaining('refused')])
   await scene.cluster.pause(10_000)
-  expect(await scene.consume('t')).toEqual(['a1', 'a2'])
+  expect(await scene.consume('t')).toEqual(kept)
 }
 
 const inherit = ({ cluster }: TierScene, name: string) =>
@@ -46,6 +47,41 @@ test.each([
       await scene.upload('t', 'a1', 'a2')
     })
     await expectKeptWith(scene, `--set ${name}=${after}`)
+  }),
+)
+
+test('the advice does not repeat a change of policy that has let compacted records expire', () =>
+  TierScene.play(async scene => {
+    const settings = {
+      'cleanup.policy': 'compact',
+      'min.compaction.lag.ms': 3_600_000,
+      'retention.ms': 1_000,
+    }
+    await scene.createTopic('t', settings)
+    await scene.upload('t', 'a1', 'a2')
+    await restoreAfter(scene, async () => {
+      await scene.alter('t', { 'cleanup.policy': 'delete' })
+      await scene.cluster.pause(2_000)
+      expect(await scene.consume('t')).toEqual([])
+    })
+    await expectKeptWith(scene, '--set cleanup.policy=delete --set retention.ms=-1')
+  }))
+
+test.each([
+  ['is undone during the delay', 2_000, ['a1', 'a2']],
+  ['is no conflict after the delay', 20_000, ['a2']],
+])('a compaction that was turned on after the backup %s', (_, waitMs, kept) =>
+  TierScene.play(async scene => {
+    await scene.createTopic('t', { 'retention.ms': 3_600_000, 'min.cleanable.dirty.ratio': 0 })
+    const batch = buildBatch([{ key: 'a', value: 'a1', timestamp: scene.cluster.client.clock.wall() }])
+    await (await scene.leader('t').append(batch, null)).done
+    await restoreAfter(scene, async () => {
+      await scene.upload('t', 'a2')
+      await scene.alter('t', { 'cleanup.policy': 'compact' })
+      await scene.cluster.pause(waitMs)
+      expect(await scene.consume('t')).toEqual(['a2'])
+    })
+    await expectKeptWith(scene, '--set retention.ms=-1', kept)
   }),
 )
 
@@ -91,7 +127,10 @@ test('settings that keep more, and tiering that the original has ended again, ne
       await scene.alter('plain', { 'remote.storage.enable': false, 'remote.log.delete.on.disable': true })
       await scene.cluster.pause(2_000)
     })
-    expect(await scene.adopt()).toEqual(['the bucket ends at offset 1'])
+    expect(await scene.adopt()).toEqual([
+      'the bucket ends at offset 1',
+      expect.stringMatching(/^left out: .*remote restore \S+ --undelete/),
+    ])
   }))
 
 test('force leaves a topic that was tiered later in the bucket, where a later adoption finds it', () =>

@@ -5,6 +5,7 @@
  * Invariants:
  * - It changes nothing, because the operator may have chosen the copy's values.
  * - A refusal is INVALID_CONFIG, and ends with the command that resolves it.
+ * - That command deletes nothing that the copy would keep: the backup may be meant to undo a wrong setting.
  */
 import { KafkaError } from '../../protocol/errors.ts'
 import type { Archive } from '../../storage/remote/archive.ts'
@@ -14,6 +15,7 @@ import {
   changesToKeep,
   KEEP_ALL,
   retentionConfigsOf,
+  sharesPolicy,
   valuesByName,
 } from '../../storage/remote/retention-configs.ts'
 import { ConfigResource } from '../metadata/metadata.ts'
@@ -35,7 +37,7 @@ export function requireRetention(
   const removed = Object.fromEntries(Object.entries(KEEP_ALL).filter(([name]) => overrides.has(name)))
   const own = retentionConfigsOf(log.settings)
   const original = { ...own, ...removed, ...valuesByName([...manifest.configs, ...manifest.retention]) }
-  const options = changesToKeep(own, original).map(
+  const options = changesToKeep(own, sharesPolicy(own, original) ? original : { ...own, ...KEEP_ALL }).map(
     ({ name, value }) => `--set ${name}=${value.replaceAll(' ', '')}`,
   )
   if (options.length === 0) return
@@ -45,15 +47,20 @@ export function requireRetention(
   )
 }
 
-/** Throws if another cluster has uploaded a partition that is not tiered here, and has not deleted it. */
+/**
+ * Throws if another cluster has uploaded a partition that is not tiered here. If it has deleted these uploads
+ * again, returns a sentence about them instead. Returns '' if there are none.
+ */
 export async function requireNoUploads(
   { metadata }: TieredCluster,
   partition: Partition,
   archive: Archive,
-): Promise<void> {
+): Promise<string> {
   const { topic, topicId, index } = partition
   const { rival, purged } = await findRival(archive, ownHistory(metadata.tiers, topicId, index))
-  if (!rival || purged.includes(rival)) return
+  if (!rival) return ''
+  if (purged.includes(rival))
+    return `left out: the original has uploaded records, and then deleted the topic or ended its tiering; to get them, run: loggerhead remote restore ${archive.store.url} --undelete --topic ${topicId} --as NAME`
   throw new KafkaError(
     'INVALID_CONFIG',
     `the bucket has records of this topic, which is not tiered here: loggerhead topic alter ${topic} --set remote.storage.enable=true`,

@@ -96,8 +96,8 @@ export class Tiers {
   /** Lets a partition that this broker leads continue what the bucket has; see `adoption`. */
   async adopt(partition: Partition, options: AdoptionOptions): Promise<string> {
     partition.log.requireUsable()
-    if (!partition.tier) await requireNoUploads(this.#context.cluster, partition, this.archiveOf(partition))
-    if (!partition.tier || partition.tier.isReadOnly) return 'it does not upload'
+    if (!partition.tier) return requireNoUploads(this.#context.cluster, partition, this.archiveOf(partition))
+    if (partition.tier.isReadOnly) return 'it does not upload'
     const outcome = await adopt(this.#context, partition, this.archiveOf(partition), options)
     this.#led.delete(partition) // its problem and its back-off are over
     const { folder } = partition.log

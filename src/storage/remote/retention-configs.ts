@@ -44,7 +44,6 @@ export function valuesByName(
  * have all values of `retentionConfigsOf`.
  */
 export function changesToKeep(own: RetentionConfigs, original: RetentionConfigs) {
-  const has = (configs: RetentionConfigs, policy: string) => configs['cleanup.policy']!.includes(policy)
   const expires = has(own, 'delete') && LIMITS.delete.some(name => limitOf(own, name) < Infinity)
   const takesPolicy =
     (expires && !has(original, 'delete')) || (has(own, 'compact') && !has(original, 'compact'))
@@ -55,6 +54,15 @@ export function changesToKeep(own: RetentionConfigs, original: RetentionConfigs)
     name,
     value: original[name]!,
   }))
+}
+
+/** Returns whether both compact, or both apply retention. Otherwise each may delete what the other keeps. */
+export function sharesPolicy(a: RetentionConfigs, b: RetentionConfigs): boolean {
+  return Object.keys(LIMITS).some(policy => has(a, policy) && has(b, policy))
+}
+
+function has(configs: RetentionConfigs, policy: string): boolean {
+  return configs['cleanup.policy']!.includes(policy)
 }
 
 function limitOf(configs: RetentionConfigs, name: string): number {

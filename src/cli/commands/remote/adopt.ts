@@ -1,7 +1,7 @@
 /** `loggerhead remote adopt`: lets a restored cluster take over the bucket of its original. */
 
 import type { Command } from 'commander'
-import { adoptBucket } from '../../../client/admin/adoption.ts'
+import { adoptBucket, requireAdoptionRights } from '../../../client/admin/adoption.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import { type ConfigOptions, withSettingsOptions } from '../../config-options.ts'
@@ -29,7 +29,7 @@ const WARNING = [
 const FORCE_WARNING = 'With --force, records are deleted for good if the brokers and the bucket disagree.'
 const DISCARD_WARNING = 'With --discard, all records that the other cluster has uploaded are deleted.'
 const OLDER_SETTINGS =
-  'Give these topics the settings of the original, as shown, and run this command again. You can change them back afterwards.'
+  'Change the settings of these topics as shown, and run this command again. Afterwards, choose the settings that you want.'
 const FAILED =
   'See loggerhead cluster health, and run this command again. Only partitions that are not tiered can be left out, with --force.'
 const DONE = [
@@ -57,6 +57,7 @@ export function registerAdopt(remote: Command, terminal: Terminal): void {
 }
 
 async function adopt(client: KafkaClient, terminal: Terminal, options: AdoptOptions): Promise<void> {
+  await requireAdoptionRights(client)
   const warning = [...WARNING]
   if (options.force) warning.push(FORCE_WARNING)
   if (options.discard) warning.push(DISCARD_WARNING)
@@ -89,7 +90,9 @@ async function adopt(client: KafkaClient, terminal: Terminal, options: AdoptOpti
       rows.map(({ topic, partition, error, message }) => [
         topic,
         partition,
-        error ? { alert: withOwnCommand(message, terminal.command) } : message,
+        error
+          ? { alert: withOwnCommand(message, terminal.command) }
+          : withOwnCommand(message, terminal.command),
       ]),
     ),
   )
