@@ -57,6 +57,8 @@ interface Adoption {
 }
 
 const NOTHING_NEWER = 'the bucket has nothing newer'
+const UNKNOWN_RETENTION =
+  'an earlier version has not stored which retention was in force, so check that of this topic now'
 
 /** Returns the outcome in words. Throws POLICY_VIOLATION or INVALID_CONFIG if records would be lost. */
 export async function adopt(
@@ -116,7 +118,8 @@ export async function adopt(
   for (const name of [HOLD, ...purged.map(noticeName)]) await archive.delete(name)
   await tier.catchUp()
   await admitConsumers(cluster, partition)
-  return [...outcome, ...losses.map(loss => `given up: ${loss}`)].join('; ')
+  const doubts = manifest?.retention.length === 0 ? [UNKNOWN_RETENTION] : []
+  return [...outcome, ...doubts, ...losses.map(loss => `given up: ${loss}`)].join('; ')
 }
 
 /** If both have written the same version, the own one counts: its records may have left the disks already. */

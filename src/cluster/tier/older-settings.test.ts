@@ -16,15 +16,17 @@ async function restoreAfter({ cluster }: TierScene, original: () => Promise<unkn
   await cluster.pause(3_000)
 }
 
-/** Expects a refusal that asks for `options`, and all records once they are set. */
-async function expectKeptWith(scene: TierScene, options: string, kept = ['a1', 'a2']): Promise<void> {
+/** Expects a refusal that asks for `options`, and all records once they are set. Returns the outcome. */
+async function expectKeptWith(scene: TierScene, options: string, kept = ['a1', 'a2']): Promise<string> {
   const [refusal] = await scene.adopt()
   expect(refusal).toMatch(new RegExp(`^refused: .*: loggerhead topic alter t ${options}$`))
   await scene.cluster.pause(3_000)
   await runAlterCommand(scene.cluster.client, refusal!)
-  expect(await scene.adopt()).toEqual([expect.not.stringContaining('refused')])
+  const outcomes = await scene.adopt()
+  expect(outcomes).toEqual([expect.not.stringContaining('refused')])
   await scene.cluster.pause(10_000)
   expect(await scene.consume('t')).toEqual(kept)
+  return outcomes[0]!
 }
 
 const inherit = ({ cluster }: TierScene, name: string) =>
@@ -112,7 +114,8 @@ test('the manifests of earlier versions tell of changed and of removed settings'
           objects.set(name, formatManifest({ ...parseManifest(bytes, name), retention: [] }))
     })
     expect((await scene.markedManifest('t'))!.retention).toEqual([])
-    await expectKeptWith(scene, '--set retention.ms=3600000 --set retention.bytes=-1')
+    const outcome = await expectKeptWith(scene, '--set retention.ms=3600000 --set retention.bytes=-1')
+    expect(outcome).toContain('has not stored which retention was in force')
   }))
 
 test('settings that keep more, and tiering that the original has ended again, need no change', () =>

@@ -87,13 +87,10 @@ async function adopt(client: KafkaClient, terminal: Terminal, options: AdoptOpti
   await printResult(terminal, options, rows, () =>
     tableLines(
       ['TOPIC', 'PARTITION', 'STATUS'],
-      rows.map(({ topic, partition, error, message }) => [
-        topic,
-        partition,
-        error
-          ? { alert: withOwnCommand(message, terminal.command) }
-          : withOwnCommand(message, terminal.command),
-      ]),
+      rows.map(({ topic, partition, error, message }) => {
+        const status = withOwnCommand(message, terminal.command)
+        return [topic, partition, error ? { alert: status } : status]
+      }),
     ),
   )
   const failed = rows.filter(({ error }) => error)
