@@ -336,8 +336,8 @@ async function hasBatch(archive: Archive, manifest: Manifest, head: Buffer, log:
     batch.recordCountOf(bytes, at) < batch.recordCountOf(head, 0) ||
     (batch.hasDeleteHorizon(bytes, at) && batch.maxTimestampOf(bytes, at) === batch.maxTimestampOf(head, 0))
   const epoch = manifest.epochs.findLast(({ startOffset }) => startOffset <= offset)?.epoch
-  const isCompacted = log.settings.isCompacted || offset < compactedBy(manifest)
-  return isCompacted && isRewritten && epoch === batch.leaderEpochOf(head, 0)
+  // A topic that is not compacted here would keep the batch, and may have its last copy.
+  return log.settings.isCompacted && isRewritten && epoch === batch.leaderEpochOf(head, 0)
 }
 
 function rangeText(from: number, to: number): string {

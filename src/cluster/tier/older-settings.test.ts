@@ -17,7 +17,7 @@ async function restoreAfter({ cluster }: TierScene, original: () => Promise<unkn
 }
 
 /** Expects a refusal that asks for `options`, and all records once they are set. Returns the outcome. */
-async function expectKeptWith(scene: TierScene, options: string, kept = ['a1', 'a2']): Promise<string> {
+async function expectKeptWith(scene: TierScene, options: string): Promise<string> {
   const [refusal] = await scene.adopt()
   expect(refusal).toMatch(new RegExp(`^refused: .*: loggerhead topic alter t ${options}$`))
   await scene.cluster.pause(3_000)
@@ -25,7 +25,7 @@ async function expectKeptWith(scene: TierScene, options: string, kept = ['a1', '
   const outcomes = await scene.adopt()
   expect(outcomes).toEqual([expect.not.stringContaining('refused')])
   await scene.cluster.pause(10_000)
-  expect(await scene.consume('t')).toEqual(kept)
+  expect(await scene.consume('t')).toEqual(['a1', 'a2'])
   return outcomes[0]!
 }
 
@@ -69,23 +69,49 @@ test('the advice does not repeat a change of policy that has let compacted recor
     await expectKeptWith(scene, '--set cleanup.policy=delete --set retention.ms=-1')
   }))
 
-test.each([
-  ['is undone during the delay', 2_000, ['a1', 'a2']],
-  ['is no conflict after the delay', 20_000, ['a2']],
-])('a compaction that was turned on after the backup %s', (_, waitMs, kept) =>
+/** Restores a backup that has `a1` on its disk, after the original has compacted it away. */
+async function restoreAfterCompaction(scene: TierScene, retentionMs: number, waitMs: number): Promise<void> {
+  await scene.createTopic('t', { 'retention.ms': retentionMs, 'min.cleanable.dirty.ratio': 0 })
+  const batch = buildBatch([{ key: 'a', value: 'a1', timestamp: scene.cluster.client.clock.wall() }])
+  await (await scene.leader('t').append(batch, null)).done
+  await restoreAfter(scene, async () => {
+    await scene.upload('t', 'a2')
+    await scene.alter('t', { 'cleanup.policy': 'compact' })
+    await scene.cluster.pause(waitMs)
+    expect(await scene.consume('t')).toEqual(['a2'])
+  })
+}
+
+test('a compaction that was turned on after the backup is undone during the delay', () =>
   TierScene.play(async scene => {
-    await scene.createTopic('t', { 'retention.ms': 3_600_000, 'min.cleanable.dirty.ratio': 0 })
-    const batch = buildBatch([{ key: 'a', value: 'a1', timestamp: scene.cluster.client.clock.wall() }])
-    await (await scene.leader('t').append(batch, null)).done
-    await restoreAfter(scene, async () => {
-      await scene.upload('t', 'a2')
-      await scene.alter('t', { 'cleanup.policy': 'compact' })
-      await scene.cluster.pause(waitMs)
-      expect(await scene.consume('t')).toEqual(['a2'])
-    })
-    await expectKeptWith(scene, '--set retention.ms=-1', kept)
-  }),
-)
+    await restoreAfterCompaction(scene, 3_600_000, 2_000)
+    await expectKeptWith(scene, '--set retention.ms=-1')
+  }))
+
+test('after the delay, only force gives up the last copy of a record that the original has compacted', () =>
+  TierScene.play(async scene => {
+    await restoreAfterCompaction(scene, -1, 20_000)
+    expect(await scene.adopt()).toEqual([expect.stringMatching(/^refused: .*offsets 0 to 0/)])
+    expect(await scene.consume('t')).toEqual(['a1'])
+    expect(await scene.adopt({ isForced: true })).toEqual([expect.stringContaining('given up')])
+    await scene.cluster.pause(10_000)
+    expect(await scene.consume('t')).toEqual(['a2'])
+  }))
+
+test("the original's compaction does not hide what a plain copy has written in the same epoch", () =>
+  TierScene.play(async scene => {
+    await scene.createTopic('t', { 'min.cleanable.dirty.ratio': 0 })
+    await scene.upload('t', 'x1')
+    const original = await scene.swapDisk(scene.cloneDisk())
+    await scene.produce('t', ['mine'])
+    const copy = await scene.swapDisk(original)
+    await scene.upload('t', 'a1', 'a2')
+    await scene.alter('t', { 'cleanup.policy': 'compact' })
+    await scene.cluster.pause(20_000)
+    await scene.swapDisk(copy)
+    expect(await scene.adopt()).toEqual([expect.stringMatching(/^refused: .*different records/)])
+    expect(await scene.consume('t', 1)).toEqual(['mine'])
+  }))
 
 test('a default that was raised after the last upload counts, even against force', () =>
   TierScene.play(async scene => {
