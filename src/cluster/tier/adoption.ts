@@ -30,6 +30,7 @@ import { findRival } from '../../storage/remote/marks.ts'
 import { HOLD, newObjectId, noticeName, pieceName, versionOfId } from '../../storage/remote/names.ts'
 import { type Undeleted, undelete } from '../../storage/remote/undelete.ts'
 import type { TierRecord } from '../metadata/tier-table.ts'
+import { JUMP_OFFSETS_MIN } from '../partitions/offset-jump.ts'
 import type { Partition } from '../partitions/partition.ts'
 import { buildLostMarker } from './lost-marker.ts'
 import { requireRetention } from './older-settings.ts'
@@ -84,13 +85,10 @@ export async function adopt(
   const version = Math.max(base.version, versionOfId(rival ?? '')) + 1
   const id = newObjectId(version, random)
   const draftOn = (manifest?: Manifest) => new Draft(archive, manifest, id, () => clock.wall())
-  const { manifest, startOffset, epoch, losses, outcome } = await plan(
-    context,
-    partition,
-    draftOn(),
-    rival,
+  const { manifest, startOffset, epoch, losses, outcome } = await plan(context, partition, draftOn(), rival, {
+    isForced,
     discards,
-  )
+  })
   if (losses.length > 0 && !isForced) throw new KafkaError('POLICY_VIOLATION', losses.join('; '))
   // Java's consumer ignores metadata with a lower epoch than that of its last record.
   const lastEpoch = manifest?.epochs.at(-1)?.epoch ?? -1
@@ -133,7 +131,7 @@ async function plan(
   partition: Partition,
   draft: Draft,
   rival: string | undefined,
-  discards: boolean,
+  { isForced, discards }: AdoptionOptions,
 ): Promise<Adoption> {
   const { archive } = draft
   const tier = partition.tier!
@@ -166,6 +164,7 @@ async function plan(
   const isWhole =
     newest.startOffset <= startOffset && (partition.log.settings.isCompacted || compactedBy(newest) === 0)
   const history = isWhole ? { manifest: newest, gaps: [] } : await undelete(archive, newest, options)
+  if (!isForced) await requireComparable(partition, archive, history.manifest)
   await jumpPast(partition, history.manifest.endOffset)
   return planAdoption(partition, archive, history)
 }
@@ -192,6 +191,24 @@ export async function admitIfComplete(
 async function admitConsumers({ gapRecorder }: TierContext['cluster'], partition: Partition): Promise<void> {
   await gapRecorder.record(partition)
   partition.tier!.isAdopting = false
+}
+
+/**
+ * Throws if a plain copy has a batch that the bucket may have compacted. It could be the copy's own, since
+ * both may use the same epoch. This precedes `jumpPast`, after which the copy looks like a restored backup.
+ */
+async function requireComparable(
+  { log, tier }: Partition,
+  archive: Archive,
+  manifest: Manifest,
+): Promise<void> {
+  if (!log.settings.isCompacted) return
+  const from = Math.max(tier!.uploadStart, manifest.startOffset)
+  const last = await lastRecordsIn(log, from, manifest.endOffset)
+  if (!last || log.endOffset - last.end >= JUMP_OFFSETS_MIN) return
+  if (await hasBatch(archive, manifest, last.head, { isCompacted: false })) return
+  const text = `the brokers and the bucket have different records among ${rangeText(from, last.end)}, unless the bucket has only compacted them`
+  throw new KafkaError('POLICY_VIOLATION', text)
 }
 
 /**
@@ -269,11 +286,11 @@ async function planAdoption(
   // Histories that have parted never meet again, so the last batch speaks for those before it.
   const common = Math.max(localStart, startOffset, Math.min(base.endOffset, compactedBy(manifest)))
   const last = await lastRecordsIn(log, common, endOffset)
-  if (last && !(await hasBatch(archive, manifest, last.head, log)))
+  if (last && !(await hasBatch(archive, manifest, last.head, log.settings)))
     losses.push(`the brokers and the bucket have different records among ${rangeText(common, last.end)}`)
   const differsBefore = async (end: number) => {
     const head = startOffset < end ? await headAt(log, end - 1) : undefined
-    return head !== undefined && !(await hasBatch(archive, manifest, head, log))
+    return head !== undefined && !(await hasBatch(archive, manifest, head, log.settings))
   }
   const outcome = [`the bucket ends at offset ${endOffset}`]
   if (last && last.end <= compactedBy(manifest))
@@ -320,7 +337,12 @@ async function headAt(log: PartitionLog, offset: number): Promise<Buffer | undef
 }
 
 /** Returns whether the bucket has a batch. For one that compaction may have changed, the epoch decides. */
-async function hasBatch(archive: Archive, manifest: Manifest, head: Buffer, log: PartitionLog) {
+async function hasBatch(
+  archive: Archive,
+  manifest: Manifest,
+  head: Buffer,
+  { isCompacted }: { isCompacted: boolean },
+) {
   const offset = batch.lastOffsetOf(head, 0)
   const { value: piece } = await archive.piecesFrom(manifest, offset).next()
   if (!piece?.bytes) return false
@@ -337,7 +359,7 @@ async function hasBatch(archive: Archive, manifest: Manifest, head: Buffer, log:
     (batch.hasDeleteHorizon(bytes, at) && batch.maxTimestampOf(bytes, at) === batch.maxTimestampOf(head, 0))
   const epoch = manifest.epochs.findLast(({ startOffset }) => startOffset <= offset)?.epoch
   // A topic that is not compacted here would keep the batch, and may have its last copy.
-  return log.settings.isCompacted && isRewritten && epoch === batch.leaderEpochOf(head, 0)
+  return isCompacted && isRewritten && epoch === batch.leaderEpochOf(head, 0)
 }
 
 function rangeText(from: number, to: number): string {

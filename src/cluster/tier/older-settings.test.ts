@@ -98,20 +98,27 @@ test('after the delay, only force gives up the last copy of a record that the or
     expect(await scene.consume('t')).toEqual(['a2'])
   }))
 
-test("the original's compaction does not hide what a plain copy has written in the same epoch", () =>
-  TierScene.play(async scene => {
-    await scene.createTopic('t', { 'min.cleanable.dirty.ratio': 0 })
-    await scene.upload('t', 'x1')
-    const original = await scene.swapDisk(scene.cloneDisk())
-    await scene.produce('t', ['mine'])
-    const copy = await scene.swapDisk(original)
-    await scene.upload('t', 'a1', 'a2')
-    await scene.alter('t', { 'cleanup.policy': 'compact' })
-    await scene.cluster.pause(20_000)
-    await scene.swapDisk(copy)
-    expect(await scene.adopt()).toEqual([expect.stringMatching(/^refused: .*different records/)])
-    expect(await scene.consume('t', 1)).toEqual(['mine'])
-  }))
+test.each(['delete', 'compact'])(
+  "the original's compaction does not hide what a plain copy with cleanup.policy=%s has written",
+  policy =>
+    TierScene.play(async scene => {
+      await scene.createTopic('t', { 'min.cleanable.dirty.ratio': 0, 'cleanup.policy': policy })
+      await scene.upload('t', 'x1')
+      await scene.cluster.pause(20_000)
+      const original = await scene.swapDisk(scene.cloneDisk())
+      const batch = buildBatch([{ key: 'm', value: 'mine', timestamp: scene.cluster.client.clock.wall() }])
+      await (await scene.leader('t').append(batch, null)).done
+      const copy = await scene.swapDisk(original)
+      await scene.upload('t', 'a1', 'a2')
+      await scene.alter('t', { 'cleanup.policy': 'compact' })
+      await scene.cluster.pause(20_000)
+      await scene.swapDisk(copy)
+      for (const _ of ['first', 'second'])
+        expect(await scene.adopt()).toEqual([expect.stringMatching(/^refused: .*different records/)])
+      expect(await scene.consume('t', 1)).toEqual(['mine'])
+      expect(await scene.adopt({ isForced: true })).toEqual([expect.not.stringContaining('refused')])
+    }),
+)
 
 test('a default that was raised after the last upload counts, even against force', () =>
   TierScene.play(async scene => {
