@@ -26,7 +26,7 @@ export interface Adopted extends TopicPartition {
  */
 export async function requireAdoptionRights(client: KafkaClient): Promise<void> {
   const request = { electionType: ElectionType.ADOPT, topicPartitions: [] }
-  const { errorCode } = await client.retry(async () => (await client.toAny()).request(ElectLeaders, request))
+  const { errorCode } = await client.ask(ElectLeaders, request)
   requireSuccess(errorCode, 'an adoption needs ALTER on the cluster, and DESCRIBE on all topics')
 }
 

@@ -7,6 +7,7 @@
  * Invariant: all partitions share one limit, and each entry expires.
  */
 import type { Clock } from '../../base/clock.ts'
+import { setNewest } from '../../base/collections/bounded-map.ts'
 import { errorCodeOf } from '../../protocol/error-code-of.ts'
 import { isRetriable, KafkaError } from '../../protocol/errors.ts'
 import {
@@ -43,8 +44,8 @@ export class PostponedBatches {
     const key = keyOf(place, batch)
     if (place.log?.producers.has(producerIdOf(batch, 0)) || this.#isLater(key, batch)) return
     const untilMs = this.#clock.mono() + EXPIRY_MS
-    this.#first.set(key, { epoch: producerEpochOf(batch, 0), sequence: baseSequenceOf(batch, 0), untilMs })
-    if (this.#first.size > BATCHES_MAX) this.#first.delete(this.#first.keys().next().value!)
+    const first = { epoch: producerEpochOf(batch, 0), sequence: baseSequenceOf(batch, 0), untilMs }
+    setNewest(this.#first, key, first, BATCHES_MAX)
   }
 
   /** Throws if an earlier batch of the same producer is still to come. The producer then sends both again. */

@@ -36,8 +36,8 @@ export type RestoreKind = (typeof RESTORE_KINDS)[number]
 
 export const SNAPSHOT_INTERVAL_MS = 1_000
 /** Days have passed, and the records of `trimmed` would expire at once. */
-const ADVICE_MAX = 20
 const UNLIMITED = new Map(['retention.ms', 'retention.bytes'].map(name => [name, '-1']))
+const ADVICE_MAX = 20
 const POLL_MS = 200
 const START_MS = 30_000
 
