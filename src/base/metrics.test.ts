@@ -3,16 +3,16 @@ import { expect, test } from 'vitest'
 import { Histogram, MetricRegistry } from './metrics.ts'
 
 const loadedFiles = () =>
-  Object.keys(createRequire(import.meta.url).cache).filter(path => path.includes('prom-client'))
+  Object.keys(createRequire(import.meta.url).cache).filter(path => path.includes('@prometheus-io'))
 
-test('reads values on demand, and only then loads two files of the library', async () => {
+test('reads values on demand, and only then loads three files of the library', async () => {
   const metrics = new MetricRegistry()
   let count = 0
   metrics.counter('jobs_total', 'Jobs done.', () => count)
   count = 3
   expect(loadedFiles()).toEqual([])
   expect(await metrics.text()).toBe('# HELP jobs_total Jobs done.\n# TYPE jobs_total counter\njobs_total 3\n')
-  expect(loadedFiles()).toHaveLength(2)
+  expect(loadedFiles()).toHaveLength(3)
   count = 4
   expect(await metrics.text()).toContain('jobs_total 4')
 })

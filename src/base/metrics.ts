@@ -11,7 +11,7 @@
  * contains the number of samples that were left out. The text is written in slices, and the event loop can do
  * other work after each slice. Requests that arrive while the text is being written receive the same text.
  */
-import type { Metric, Registry } from 'prom-client'
+import type { Metric, Registry } from '@prometheus-io/client'
 
 export type Labels = Readonly<Record<string, string>>
 
@@ -228,11 +228,11 @@ export class MetricRegistry implements Metrics {
  */
 async function loadRegistry(): Promise<typeof Registry> {
   // @ts-expect-error: the library has types only for its index
-  return (await import('prom-client/lib/registry.js')).default
+  return (await import('@prometheus-io/client/lib/registry.js')).default
 }
 
 function textOf(registry: Registry, { name, kind, help }: Entry, values: Value[]): Promise<string> {
-  // The registry of prom-client reads only these properties when it writes the text.
+  // The library's registry reads only these properties when it writes the text.
   const metric = { name, get: async () => ({ name, help, type: kind, aggregator: 'sum', values }) }
   registry.registerMetric(metric as unknown as Metric)
   return registry.metrics()

@@ -16,7 +16,7 @@ function valueIn(text: string, name: string): number {
 
 test('the metrics library is not loaded before metrics are requested', async () => {
   const isLoaded = () =>
-    Object.keys(createRequire(import.meta.url).cache).some(path => path.includes('prom-client'))
+    Object.keys(createRequire(import.meta.url).cache).some(path => path.includes('@prometheus-io'))
   const { broker, client } = await startLiveBroker()
   await createTopic(client, 't')
   await produce(client, 't', ['a'])
