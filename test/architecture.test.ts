@@ -278,7 +278,8 @@ describe('the world outside is handed in:', () => {
     { what: 'node:tls', in: [/^src\/base\/node\//] },
     { what: 'node:http', in: [/^src\/base\/node\//] },
     { what: 'node:https', in: [/^src\/base\/node\//] },
-    { what: 'node:stream', in: [/^src\/base\/node\//] },
+    // A stream around a `Connection` reaches only the network that was handed in.
+    { what: 'node:stream', in: [/^src\/base\/(?:node\/|connection-stream\.ts$)/] },
     { what: 'node:dns', in: [/^src\/base\/node\//] },
     { what: 'node:dns/promises', in: [/^src\/base\/node\//] },
     { what: 'node:os', in: [/^src\/base\/node\//] },
