@@ -1,4 +1,5 @@
 /** Creates the authorizer from the broker's settings, and warns if nobody could write the first rule. */
+
 import type { Clock } from '../base/clock.ts'
 import type { Logger } from '../base/logger.ts'
 import { CLUSTER_NAME, Operation, Permission, ResourceType } from '../security/acl.ts'
@@ -6,6 +7,7 @@ import type { Acls } from '../security/acls.ts'
 import { Authorizer } from '../security/authorizer.ts'
 import { RefusalLog } from '../security/refusal-log.ts'
 import type { SettingsReader } from './settings/broker-settings.ts'
+import { superUsersOf } from './settings/security/super-users.ts'
 
 /** Returns undefined if the broker checks no access rules. */
 export function openAuthorizer(
@@ -30,12 +32,6 @@ export function openAuthorizer(
       'nobody may create access rules: set super.users=User:NAME, and start again',
     )
   return new Authorizer(acls, { superUsers, allowsWithoutRules }, logger, new RefusalLog(clock))
-}
-
-/** Returns the principals that may do everything, each as `User:NAME`. */
-export function superUsersOf(settings: SettingsReader): ReadonlySet<string> {
-  const principals = settings.value('super.users').split(';')
-  return new Set(principals.map(one => one.trim()).filter(one => one !== ''))
 }
 
 /** Returns whether a rule may allow somebody to change the rules. */

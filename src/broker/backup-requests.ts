@@ -4,6 +4,7 @@
  *
  * Invariant: logs are pinned before their ends are chosen, and unpinned only after the answer is removed.
  */
+
 import { type Clock, nextTurn, pause } from '../base/clock.ts'
 import { type Disk, readIfExists } from '../base/disk.ts'
 import type { Logger } from '../base/logger.ts'
@@ -12,7 +13,7 @@ import type { RetentionClock } from '../base/retention-clock.ts'
 import { AppendPauses } from '../cluster/backup/append-pauses.ts'
 import { type CutOptions, completeCut, findMoment } from '../cluster/backup/consistent-cut.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import { KV_REGIONS_TOPIC } from '../kv/region/region-log.ts'
+import { KV_REGIONS_TOPIC } from '../protocol/internal/topic-names.ts'
 import {
   CUT_FILE,
   type Cut,

@@ -16,6 +16,7 @@
 
 import { BufferPool } from '../base/buffer-pool.ts'
 import { nextTurn } from '../base/clock.ts'
+import type { HealthCheck } from '../base/health-check.ts'
 import type { Logger } from '../base/logger.ts'
 import { MetricRegistry, type Metrics } from '../base/metrics.ts'
 import type { Address, Network } from '../base/network.ts'
@@ -73,7 +74,7 @@ import { Logins } from './logins/logins.ts'
 import { Users } from './logins/users.ts'
 import { registerBrokerMetrics } from './metrics/broker-metrics.ts'
 import { RebalanceTimes } from './metrics/group-metrics.ts'
-import { type HealthCheck, healthOf, reasonsOf } from './metrics/health.ts'
+import { healthOf, reasonsOf } from './metrics/health.ts'
 import { loadMeter } from './metrics/load-meter.ts'
 import { LoopWatch } from './metrics/loop-watch.ts'
 import { OvertakenGroups } from './metrics/overtaken-groups.ts'
@@ -285,7 +286,12 @@ async function openBroker(start: Start, failed: Promise<Error>, close: () => Pro
   const machines = openStateMachines(start, storage, cluster, internalTopics)
   const context = contextOf(start, storage, cluster, { ...groups, ...machines })
   const serveOwn = (frame: Buffer) => serveAsBroker(open.dispatcher, frame)
-  const tiering = new Tiering({ world: start, time: storage.time, pool: storage.pool, context, serveOwn })
+  const tiering = new Tiering(
+    { world: start, time: storage.time, pool: storage.pool, context, serveOwn },
+    running => {
+      context.remote = running
+    },
+  )
   start.stops.push(() => tiering.close())
   await tiering.start()
   const open = await listen(start, storage, context)

@@ -14,12 +14,12 @@ import type { ClusterOptions } from '../cluster/cluster-options.ts'
 import type { Metadata } from '../cluster/metadata/metadata.ts'
 import { NodeRole } from '../cluster/metadata/metadata-records.ts'
 import { IGNORE_LOST, Readiness } from '../cluster/readiness.ts'
-import { superUsersOf } from './access-rules.ts'
 import type { Certificates } from './certificates/certificates.ts'
 import { registeredSettingsOf } from './settings/agreement.ts'
 import type { SettingsInForce } from './settings/in-force.ts'
 import type { Config } from './settings/load.ts'
 import { announcedAddress } from './settings/quorum.ts'
+import { superUsersOf } from './settings/security/super-users.ts'
 import { storeLocationOf } from './settings/tiering/store-checks.ts'
 
 /**

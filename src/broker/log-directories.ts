@@ -134,11 +134,6 @@ export async function openDirectories(
   return directories
 }
 
-/** Returns the disk through which the files of a log directory are changed. */
-export function diskOf(directories: readonly LogDirectory[], root: string): World['disk'] {
-  return directories.find(directory => directory.root === root)!.environment.disk
-}
-
 /**
  * Returns whether `cordoned.log.dirs` names a log directory. Its value has the same format as `log.dirs`, and
  * `*` means all directories.

@@ -2,13 +2,15 @@
 
 import type { Owner } from '../base/owner-quota.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import type { Charge, NewTopic } from '../cluster/controller/controller.ts'
+import type { Charge } from '../cluster/controller/controller.ts'
 import { ConfigResource, type TopicImage } from '../cluster/metadata/metadata.ts'
 import { ErrorCode, errorName, KafkaError } from '../protocol/errors.ts'
 import { SCHEMAS_TOPIC } from '../protocol/internal/topic-names.ts'
 import { CreateTopics } from '../protocol/messages/create-topics.ts'
+import { DeleteTopics } from '../protocol/messages/delete-topics.ts'
 import type { AnyApi, DecodedResponseOf } from '../protocol/schema.ts'
 import type { TopicProtection } from './internal-topics/protection.ts'
+import type { TopicAdmin, WantedTopic } from './internal-topics/topic-admin.ts'
 import type { SettingsReader } from './settings/broker-settings.ts'
 import type { IgnoredSettings } from './settings/in-force.ts'
 import { requireEnforceable } from './settings/schema-settings.ts'
@@ -26,18 +28,8 @@ export type AskController = (
   owner?: Owner,
 ) => Promise<Readonly<Record<string, unknown>>>
 
-/** A topic that a client wants to create. */
-export interface WantedTopic {
-  name: string
-  owner?: Owner
-  partitions: number
-  replicationFactor: number
-  assignments: NewTopic['assignments']
-  configs: readonly { name: string; value: string | null }[]
-}
-
 /** Creates topics that a client requests explicitly, and topics that a client uses before they exist. */
-export class TopicCreation {
+export class TopicCreation implements TopicAdmin {
   readonly #cluster: Cluster
   readonly #askController: AskController
   readonly #settings: SettingsReader
@@ -94,7 +86,6 @@ export class TopicCreation {
     }
   }
 
-  /** Like `createOnUse`, but throws TOPIC_ALREADY_EXISTS if there is such a topic. */
   async createNew(name: string, options: Partial<WantedTopic>): Promise<TopicImage> {
     const wanted = { partitions: -1, replicationFactor: -1, assignments: [], configs: [], ...options, name }
     // The settings may be a client's, as in a streams group, and its rights on the cluster are unknown.
@@ -105,6 +96,23 @@ export class TopicCreation {
       : [await this.#createThere(wanted)]
     if (topic instanceof KafkaError) throw topic
     return topic!
+  }
+
+  async delete(topicId: string): Promise<void> {
+    const cluster = this.#cluster
+    // A broker that is alone serves no requests of brokers, not even its own.
+    if (!cluster.hasOthers) {
+      const topic = cluster.metadata.findTopicById(topicId)
+      if (!topic) return
+      return cluster.admin.deleteTopic(topic).catch(error => {
+        if (cluster.metadata.findTopicById(topicId)) throw error // or another caller was faster
+      })
+    }
+    const request = { topics: [{ name: null, topicId }], topicNames: [], timeoutMs: TIMEOUT_MS }
+    const answer = await this.#askController(DeleteTopics, 6, request)
+    const { errorCode } = (answer as DecodedResponseOf<typeof DeleteTopics>).responses[0]!
+    if (errorCode !== ErrorCode.NONE && errorCode !== ErrorCode.UNKNOWN_TOPIC_ID)
+      throw new KafkaError(errorName(errorCode) ?? 'UNKNOWN_SERVER_ERROR')
   }
 
   #parseSettings({ name, configs, partitions, assignments }: WantedTopic): TopicOverrides {

@@ -4,8 +4,10 @@
  * Invariant: no error of a service stops the broker. If the service cannot be opened, its clients get status
  * 503 and health names it, until the broker starts again.
  */
+
 import { assert } from '../base/assert.ts'
 import { isError } from '../base/built-ins.ts'
+import type { HealthCheck } from '../base/health-check.ts'
 import { HttpError, type HttpRequest, type HttpResponse } from '../base/http/http.ts'
 import { responseTo } from '../base/http/http-exchange.ts'
 import { logBug } from '../base/logger.ts'
@@ -17,7 +19,6 @@ import type { Broker, StartOptions } from '../broker/broker.ts'
 import type { ServiceListeners } from '../broker/cluster-options.ts'
 import type { InternalTopic } from '../broker/internal-topics/internal-topic.ts'
 import type { PartitionSharedLog } from '../broker/internal-topics/partition-shared-log.ts'
-import type { HealthCheck } from '../broker/metrics/health.ts'
 import type { SchemaRules } from '../broker/settings/schema-settings.ts'
 import type { ConnectionError } from '../client/connection-error.ts'
 import type { CheckRecords } from '../cluster/partitions/batch-validator.ts'

@@ -7,8 +7,9 @@
  *
  * A service may answer further paths; see `PortDescription.healthPaths` and `ServiceDefinition.httpPaths`.
  */
+import type { HealthCheck } from '../base/health-check.ts'
 import type { HttpHandler, HttpRequest, HttpResponse } from '../base/http/http.ts'
-import { type HealthCheck, withoutReasons } from '../broker/metrics/health.ts'
+import { withoutReasons } from '../broker/metrics/health.ts'
 import { json, router } from '../services/router.ts'
 
 /** The health of a broker. */

@@ -10,6 +10,7 @@
  */
 
 import type { TurnBudget } from '../base/clock.ts'
+import type { HealthCheck } from '../base/health-check.ts'
 import type { HttpRequest, HttpResponse } from '../base/http/http.ts'
 import type { Logger } from '../base/logger.ts'
 import type { Metrics } from '../base/metrics.ts'
@@ -24,7 +25,6 @@ import type { InternalTopic, StateMachine } from '../broker/internal-topics/inte
 import type { SharedLog, SharedTopic } from '../broker/internal-topics/shared-log.ts'
 import type { KvNode } from '../broker/kv/kv-node.ts'
 import type { LeaderLog } from '../broker/leader-log.ts'
-import type { HealthCheck } from '../broker/metrics/health.ts'
 import type { EffectiveName, ValueOf } from '../broker/settings/broker-settings.ts'
 import type { SchemaRules } from '../broker/settings/schema-settings.ts'
 import type { Setting } from '../broker/settings/setting.ts'

@@ -7,8 +7,12 @@ import { join } from 'node:path'
 import { goMissing } from '../../compat-tests/support/go.ts'
 import { sleep, until } from '../../compat-tests/support/process.ts'
 import type { Address } from '../../src/base/network.ts'
-import { KV_TOPIC } from '../../src/kv/region/region-log.ts'
-import { GROUP_TOPIC, SCHEMAS_TOPIC, SHARE_STATE_TOPIC } from '../../src/protocol/internal/topic-names.ts'
+import {
+  GROUP_TOPIC,
+  KV_TOPIC,
+  SCHEMAS_TOPIC,
+  SHARE_STATE_TOPIC,
+} from '../../src/protocol/internal/topic-names.ts'
 import type { Draw } from '../crash/draw.ts'
 import type { Report } from '../crash/report.ts'
 import { checkEvents, eventPromises } from '../workloads/events/checker.ts'

@@ -4,6 +4,7 @@
  *
  * Invariant: a command is sent again only if it has certainly not run, is idempotent, or has a ticket.
  */
+
 import { pause } from '../../base/clock.ts'
 import { CorruptionError } from '../../base/disk.ts'
 import {
@@ -17,12 +18,8 @@ import type { AnyReader, BlobReplica } from '../../blob-log/blob-replica.ts'
 import type { BlobRequest } from '../../blob-log/calls.ts'
 import type { Ticket, Tickets } from '../../blob-log/receipts.ts'
 import type { TopicImage } from '../../cluster/metadata/metadata.ts'
-import { ErrorCode, errorName, KafkaError } from '../../protocol/errors.ts'
-import { DeleteTopics } from '../../protocol/messages/delete-topics.ts'
-import type { DecodedResponseOf } from '../../protocol/schema.ts'
-import type { BrokerContext } from '../context.ts'
-import { askController } from '../requests/forward.ts'
-import { INTERNAL_PRINCIPAL } from '../requests/sender.ts'
+import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
+import type { BlobNodeContext } from './blob-node-context.ts'
 
 const LEADERLESS_MS = 5_000
 /** Time from the first copy of a command with a ticket to the last one. */
@@ -53,12 +50,12 @@ export class BlobClient implements BlobLog<BlobMachine> {
   readonly name: string
   readonly topic: string
   readonly id: string
-  readonly #context: BrokerContext
+  readonly #context: BlobNodeContext
   readonly #routes: BlobRoutes
   readonly #machine: BlobMachine
 
   constructor(
-    context: BrokerContext,
+    context: BlobNodeContext,
     routes: BlobRoutes,
     { name, topicId }: Pick<TopicImage, 'name' | 'topicId'>,
     machine: BlobMachine,
@@ -137,21 +134,8 @@ export class BlobClient implements BlobLog<BlobMachine> {
     return this.#retry(() => this.#askLeader({ type: 'refill', bytesMax }))
   }
 
-  async delete(): Promise<void> {
-    const { cluster } = this.#context
-    // A broker that is alone serves no requests of brokers, not even its own.
-    if (!cluster.hasOthers) {
-      const topic = cluster.metadata.findTopicById(this.id)
-      if (!topic) return
-      return cluster.admin.deleteTopic(topic).catch(error => {
-        if (cluster.metadata.findTopicById(this.id)) throw error // or another caller was faster
-      })
-    }
-    const request = { topics: [{ name: null, topicId: this.id }], topicNames: [], timeoutMs: LEADERLESS_MS }
-    const answer = await askController(this.#context, DeleteTopics, 6, INTERNAL_PRINCIPAL, null, request)
-    const { errorCode } = (answer as DecodedResponseOf<typeof DeleteTopics>).responses[0]!
-    if (errorCode !== ErrorCode.NONE && errorCode !== ErrorCode.UNKNOWN_TOPIC_ID)
-      throw new KafkaError(errorName(errorCode) ?? 'UNKNOWN_SERVER_ERROR')
+  delete(): Promise<void> {
+    return this.#context.internalTopics.deleteBlobLog(this.id)
   }
 
   async #openAtLeader(): Promise<AnyReader> {

@@ -2,12 +2,13 @@
  * The engines with the indexes of blob logs: one in each log directory, in `engine-blobs`. An engine is open
  * while a blob log uses it.
  */
+
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import { BLOBS_ENGINE_FOLDER, openEngine } from '../../storage/directory/engine-folder.ts'
+import { diskOf } from '../../storage/directory/log-directory.ts'
 import type { PartitionState, StateOwner } from '../../storage/state/partition-state.ts'
 import { reportingRebuilds, StateEngine } from '../../storage/state/state-engine.ts'
-import type { BrokerContext } from '../context.ts'
-import { diskOf } from '../log-directories.ts'
+import type { BlobNodeContext } from './blob-node-context.ts'
 
 interface Shared {
   readonly engine: StateEngine
@@ -15,12 +16,12 @@ interface Shared {
 }
 
 export class BlobEngines {
-  readonly #context: BrokerContext
+  readonly #context: BlobNodeContext
   /** By the path of their log directory. */
   readonly #shared = new Map<string, Shared>()
   #closing: Promise<unknown> = Promise.resolve()
 
-  constructor(context: BrokerContext) {
+  constructor(context: BlobNodeContext) {
     this.#context = context
   }
 

@@ -30,10 +30,10 @@ import type { ReplicatedLog } from '../../cluster/partitions/replicated-log.ts'
 import { isMajority } from '../../cluster/raft/voters.ts'
 import { nodeOf } from '../../cluster/replica/replica-id.ts'
 import { KafkaError } from '../../protocol/errors.ts'
-import type { BrokerContext } from '../context.ts'
 import type { InternalTopic, StateMachine } from '../internal-topics/internal-topic.ts'
 import { BlobClient, type BlobRoutes } from './blob-client.ts'
 import { BlobEngines } from './blob-engines.ts'
+import type { BlobNodeContext } from './blob-node-context.ts'
 import { FullFollower } from './full-follower.ts'
 import { type BlobOwner, HostedReplica } from './hosted-replica.ts'
 import { RefillSource } from './refill-source.ts'
@@ -49,7 +49,7 @@ const WINDOW_BYTES = 2 << 20
 const QUERY_BYTES = 128 << 10
 
 export class Blobs {
-  readonly #context: BrokerContext
+  readonly #context: BlobNodeContext
   readonly #engines: BlobEngines
   readonly #pool = new BufferPool(POOL_BYTES)
   readonly #listingSlots = new Semaphore(LISTINGS_MAX)
@@ -60,7 +60,7 @@ export class Blobs {
   readonly #windows = new KeyedSemaphore<number>(WINDOW_BYTES)
   readonly #routes: BlobRoutes
 
-  constructor(context: BrokerContext) {
+  constructor(context: BlobNodeContext) {
     this.#context = context
     this.#engines = new BlobEngines(context)
     this.#routes = {

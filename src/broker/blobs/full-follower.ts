@@ -10,8 +10,9 @@
  *   The leader reads its log to be sure (`RefillSource`).
  * - Each replacement frees space, so a disk that is simply too small does not cause one after another.
  */
+
 import type { Partition } from '../../cluster/partitions/partition.ts'
-import type { BrokerContext } from '../context.ts'
+import type { BlobNodeContext } from './blob-node-context.ts'
 
 /** The time without progress in which the follower's own cleaner may still make room. */
 const STUCK_MS = 20_000
@@ -19,13 +20,13 @@ const STUCK_MS = 20_000
 const GAIN_SHARE = 1 / 256
 
 export class FullFollower {
-  readonly #context: BrokerContext
+  readonly #context: BlobNodeContext
   readonly #partition: Partition
   readonly #askLeader: (bytesMax: number) => Promise<boolean>
   #progress = { offset: -1, atMs: 0 }
 
   constructor(
-    context: BrokerContext,
+    context: BlobNodeContext,
     partition: Partition,
     askLeader: (bytesMax: number) => Promise<boolean>,
   ) {

@@ -4,24 +4,25 @@
  * Invariant: the log is ready only if all of it has just been read without damage. Old records are seldom
  * read, so the follower could otherwise have the last good copy of some.
  */
+
 import type { BlobReplica } from '../../blob-log/blob-replica.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import { SegmentGoneError } from '../../storage/log/segment.ts'
 import { verifySegment } from '../../storage/log/segment-verification.ts'
-import type { BrokerContext } from '../context.ts'
+import type { BlobNodeContext } from './blob-node-context.ts'
 
 /** The time for which a verification counts. */
 const VERIFIED_MS = 60_000
 
 export class RefillSource {
-  readonly #context: BrokerContext
+  readonly #context: BlobNodeContext
   readonly #partition: Partition
   readonly #replica: BlobReplica
   #logBytes = Infinity
   #verifiedAt = Number.NEGATIVE_INFINITY
   #isVerifying = false
 
-  constructor(context: BrokerContext, partition: Partition, replica: BlobReplica) {
+  constructor(context: BlobNodeContext, partition: Partition, replica: BlobReplica) {
     this.#context = context
     this.#partition = partition
     this.#replica = replica

@@ -1,4 +1,5 @@
 /** Keeps the certificates of all listeners and ports with TLS, from the start of the broker to its end. */
+
 import type { HostProcess } from '../../base/host-process.ts'
 import { LOCAL_HOSTS } from '../../base/ip-address.ts'
 import type { Logger } from '../../base/logger.ts'
@@ -8,7 +9,6 @@ import type { PeerTls } from '../../cluster/links/peer-tls.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { type Identity, parseAuthorities } from '../../security/key-store/key-store.ts'
 import { KeyStoreError } from '../../security/key-store/key-store-error.ts'
-import { superUsersOf } from '../access-rules.ts'
 import type { EffectiveName, ValueOf } from '../settings/broker-settings.ts'
 import type { ListenerConfig } from '../settings/listeners.ts'
 import type { Config } from '../settings/load.ts'
@@ -20,6 +20,7 @@ import {
   usesAuthority,
   usesSource,
 } from '../settings/security/certificate-sources.ts'
+import { superUsersOf } from '../settings/security/super-users.ts'
 import type { CertificateRenewer, ManagedNode } from './certificate-renewer.ts'
 import type { CertificateCommand } from './certificate-status.ts'
 import {

@@ -20,12 +20,11 @@ import {
   openEngine,
   REGIONS_ENGINE_FOLDER,
 } from '../../storage/directory/engine-folder.ts'
-import type { LogDirectory } from '../../storage/directory/log-directory.ts'
+import { diskOf, type LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { EngineStats, KeyValueEngine } from '../../storage/engine.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import type { StateKind, StateOwner } from '../../storage/state/partition-state.ts'
 import { reportingRebuilds, StateEngine } from '../../storage/state/state-engine.ts'
-import { diskOf } from '../log-directories.ts'
 import type { Config } from '../settings/load.ts'
 
 export interface StateEnginesOptions extends Pick<World, 'clock'> {

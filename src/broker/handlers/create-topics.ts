@@ -19,11 +19,11 @@ import {
 import { Operation } from '../../security/acl.ts'
 import { ownerOf } from '../../security/authorizer.ts'
 import type { RequestContext } from '../context.ts'
+import type { WantedTopic } from '../internal-topics/topic-admin.ts'
 import { checkNewPartitions } from '../partition-count.ts'
 import { isAllowedOnTopic } from '../requests/access.ts'
 import { handler } from '../requests/handler.ts'
 import { type DescribedConfig, describeTopic } from '../settings/describe.ts'
-import type { WantedTopic } from '../topic-creation.ts'
 
 export const createTopics = handler(CreateTopics, {
   versions: [2, 7],

@@ -1,9 +1,9 @@
 /** Defines a view: a function that describes a part of this broker, for the console of any broker. */
+import type { HealthCheck } from '../../base/health-check.ts'
 import type { Server } from '../connections/server.ts'
 import type { BrokerContext } from '../context.ts'
 import type { StateEngines } from '../groups/state-engines.ts'
 import type { Housekeeping } from '../housekeeping.ts'
-import type { HealthCheck } from '../metrics/health.ts'
 
 /** The parts of the broker that views look at. */
 export interface Parts {

@@ -1,8 +1,13 @@
 /** The internal topics of the broker itself. Services add theirs; see `StartOptions.extensions`. */
 import { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
-import { KV_REGIONS_TOPIC, KV_TOPIC } from '../../kv/region/region-log.ts'
-import { GROUP_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_TOPIC } from '../../protocol/internal/topic-names.ts'
+import {
+  GROUP_TOPIC,
+  KV_REGIONS_TOPIC,
+  KV_TOPIC,
+  SHARE_STATE_TOPIC,
+  TRANSACTION_TOPIC,
+} from '../../protocol/internal/topic-names.ts'
 import type { Config } from '../settings/load.ts'
 import type { InternalTopic } from './internal-topic.ts'
 

@@ -23,8 +23,8 @@ import { identityOf } from '../../cluster/partitions/partitions.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { SCHEMAS_TOPIC } from '../../protocol/internal/topic-names.ts'
 import type { Config } from '../settings/load.ts'
-import type { TopicCreation, WantedTopic } from '../topic-creation.ts'
 import type { InternalTopic } from './internal-topic.ts'
+import type { TopicAdmin, WantedTopic } from './topic-admin.ts'
 import { configsOf, findInternal, levelOf, type TopicTable } from './topic-table.ts'
 
 const TOPIC_ID_BYTES = 16
@@ -51,7 +51,7 @@ export interface InternalTopicsOptions {
   readonly table: TopicTable
   readonly config: Config
   readonly cluster: Cluster
-  readonly topicCreation: TopicCreation
+  readonly topicCreation: TopicAdmin
   readonly clock: Clock
 }
 
@@ -162,6 +162,10 @@ export class InternalTopics {
     const { cluster, topicCreation } = this.#options
     cluster.metadata.requireLevel(levelOf(topic))
     return topicCreation.createNew(name, { ...this.#shapeOf(topic), owner })
+  }
+
+  deleteBlobLog(topicId: string): Promise<void> {
+    return this.#options.topicCreation.delete(topicId)
   }
 
   async #create(topic: InternalTopic): Promise<TopicImage> {

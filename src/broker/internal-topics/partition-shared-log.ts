@@ -9,7 +9,10 @@
  *     3     leader       offset (8)    `end`, `committedEnd`, `edition`, start of the log (8 each), batches
  *     4     leader       any           the response of the service
  */
-import { pause, withinTime } from '../../base/clock.ts'
+
+import { type Clock, pause, withinTime } from '../../base/clock.ts'
+import type { Random } from '../../base/random.ts'
+import type { Cluster } from '../../cluster/cluster.ts'
 import { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import { readPart } from '../../cluster/partitions/committed-records.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
@@ -20,9 +23,10 @@ import type { NewRecord } from '../../protocol/logged-entry.ts'
 import { buildBatch, currentRecord, type OpenBatch } from '../../protocol/record.ts'
 import { batchBytesOf, isControl, NO_PRODUCER_ID, producerIdOf } from '../../protocol/record-batch.ts'
 import { readUnsigned, unsignedBytesOf } from '../../storage/int64.ts'
-import type { BrokerContext } from '../context.ts'
+import type { SettingsInForce } from '../settings/in-force.ts'
 import { inflateLimitsOf } from '../settings/inflate-limits.ts'
 import { offsetsTopic } from './broker-topics.ts'
+import type { InternalTopics } from './internal-topics.ts'
 import type { LogPlace, SharedLog, SharedPart, SharedRecord, SharedTopic, TopicForm } from './shared-log.ts'
 
 const [KNOW_TOPICS, READ_INDEX, READ, CALL] = [1, 2, 3, 4]
@@ -45,21 +49,26 @@ const NOT_DONE = new Set<number>([
 ])
 const MAYBE_DONE = new Set<number>([ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.REQUEST_TIMED_OUT])
 
-type Parts = Pick<
-  BrokerContext,
-  'clock' | 'cluster' | 'internalTopics' | 'random' | 'refusesAppends' | 'settings'
->
+export interface SharedLogContext {
+  readonly cluster: Cluster
+  readonly internalTopics: InternalTopics
+  readonly settings: SettingsInForce
+  readonly clock: Clock
+  readonly random: Random
+  /** Returns why nothing may be appended to a partition at the moment, if that is so. */
+  readonly refusesAppends: (partition: Partition) => string | undefined
+}
 
 export class PartitionSharedLog implements SharedLog {
   readonly #topic: SharedTopic
   readonly #inflater: Inflater
-  readonly #parts: Parts
+  readonly #parts: SharedLogContext
   readonly #serveCall: (request: Buffer) => Promise<Buffer>
   /** The first edition of each log. It is random, so that no other broker or process has the same. */
   readonly #editions = new WeakMap<Partition['log'], number>()
   #isClosed = false
 
-  constructor(topic: SharedTopic, parts: Parts, serveCall: (request: Buffer) => Promise<Buffer>) {
+  constructor(topic: SharedTopic, parts: SharedLogContext, serveCall: (request: Buffer) => Promise<Buffer>) {
     this.#topic = topic
     this.#parts = parts
     this.#inflater = new Inflater(parts.clock, inflateLimitsOf(parts.settings))

@@ -2,16 +2,17 @@
  * Lets the regions of the key-value store use the cluster: finds their leaders, and asks the controller for
  * their partitions. A request for a leader begins with the id of its region (4 bytes).
  */
+
 import { type Clock, pause } from '../../base/clock.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import { nodesOf } from '../../cluster/metadata/metadata.ts'
 import { KvError } from '../../kv/errors.ts'
 import { ROOT } from '../../kv/machine/region-map.ts'
-import { KV_REGIONS_TOPIC, KV_TOPIC } from '../../kv/region/region-log.ts'
 import type { RegionNetwork } from '../../kv/regions/messages.ts'
 import { errorCodeOf } from '../../protocol/error-code-of.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
+import { KV_REGIONS_TOPIC, KV_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { decodeStored, encodeMessage, int64, repeated } from '../../protocol/protobuf/protobuf-message.ts'
 import { kvRegionsTopic, REGION_REPLICAS } from '../internal-topics/broker-topics.ts'
 import type { InternalTopics } from '../internal-topics/internal-topics.ts'

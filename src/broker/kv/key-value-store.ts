@@ -2,11 +2,12 @@
  * The key-value store of a broker. Its code is loaded when the store is used, so a broker without keys is
  * neither larger nor slower to start.
  */
+
 import { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
-import { KV_TOPIC } from '../../kv/region/region-log.ts'
 import type { KvStore } from '../../kv/server/kv-store.ts'
 import type { StoreStats } from '../../kv/server/store-stats.ts'
+import { KV_TOPIC } from '../../protocol/internal/topic-names.ts'
 import type { KeyValueEngine } from '../../storage/engine.ts'
 import { kvRegionsTopic, kvTopic } from '../internal-topics/broker-topics.ts'
 import type { KvNode } from './kv-node.ts'

@@ -5,6 +5,7 @@
  * The regions of a log directory share one engine, in which each has the keys that begin with its id. So an
  * idle region costs no files and no cache. Each log can rebuild its part.
  */
+
 import { isError } from '../../base/built-ins.ts'
 import type { Timer } from '../../base/clock.ts'
 import { CorruptionError } from '../../base/disk.ts'
@@ -15,19 +16,19 @@ import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { PartitionReplicatedLog } from '../../cluster/partitions/partition-replicated-log.ts'
 import { EVERYTHING } from '../../kv/mvcc/keys.ts'
 import { Region } from '../../kv/region/region.ts'
-import { KV_REGIONS_TOPIC } from '../../kv/region/region-log.ts'
 import type { Regions } from '../../kv/regions/regions.ts'
 import type { StoreActivity } from '../../kv/server/store-activity.ts'
 import { StoreSize } from '../../kv/server/store-size.ts'
+import { KV_REGIONS_TOPIC } from '../../protocol/internal/topic-names.ts'
 import {
   type EngineKind,
   openEngine,
   REGIONS_ENGINE_FOLDER,
   regionPrefixOf,
 } from '../../storage/directory/engine-folder.ts'
+import { diskOf } from '../../storage/directory/log-directory.ts'
 import { prefixedEngine } from '../../storage/engine/prefixed-engine.ts'
 import { EngineFailedError, type KeyValueEngine } from '../../storage/engine.ts'
-import { diskOf } from '../log-directories.ts'
 import { PartitionRegionLog } from './partition-region-log.ts'
 import type { KeyValueStoreOptions } from './store-options.ts'
 

@@ -6,6 +6,7 @@
  * in the log directory. The log can restore the whole state, so an engine that is lost or damaged is filled
  * again.
  */
+
 import { isError } from '../../base/built-ins.ts'
 import { pause, type Timer } from '../../base/clock.ts'
 import { CorruptionError } from '../../base/disk.ts'
@@ -21,17 +22,17 @@ import { memberIdOf } from '../../kv/member-id.ts'
 import { AutoCompaction, longerRetention } from '../../kv/region/auto-compaction.ts'
 import { HistoryHolds } from '../../kv/region/history-holds.ts'
 import { Region } from '../../kv/region/region.ts'
-import { KV_TOPIC } from '../../kv/region/region-log.ts'
 import { Regions, type RegionsOptions } from '../../kv/regions/regions.ts'
 import { KvStore } from '../../kv/server/kv-store.ts'
 import { StoreActivity } from '../../kv/server/store-activity.ts'
 import { StoreSpace } from '../../kv/server/store-space.ts'
 import { type StoreStats, statsOf } from '../../kv/server/store-stats.ts'
 import { KafkaError } from '../../protocol/errors.ts'
+import { KV_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { type EngineKind, KV_ENGINE_FOLDER, openEngine } from '../../storage/directory/engine-folder.ts'
+import { diskOf } from '../../storage/directory/log-directory.ts'
 import { EngineFailedError, type KeyValueEngine } from '../../storage/engine.ts'
 import { kvTopic } from '../internal-topics/broker-topics.ts'
-import { diskOf } from '../log-directories.ts'
 import { ClusterRegionNetwork } from './cluster-region-network.ts'
 import type { KvNode, KvReplica } from './kv-node.ts'
 import { PartitionRegionLog } from './partition-region-log.ts'

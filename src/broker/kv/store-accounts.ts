@@ -4,6 +4,7 @@
  * The controller decides all changes. Another broker passes them on, and answers when it has replayed the
  * outcome itself.
  */
+
 import { type Clock, pause } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Random } from '../../base/random.ts'
@@ -27,11 +28,9 @@ import { TooManyLoginsError } from '../../security/login-throttle.ts'
 import { type LoginOrigin, readBasic } from '../../security/password-logins.ts'
 import type { SignedLogins } from '../../security/signed-login.ts'
 import type { StoreAccess } from '../../security/store-access.ts'
-import { superUsersOf } from '../access-rules.ts'
-import { admissionOf, admissionPolicyOf, type LoginSettings, userOfCertificate } from '../logins/admission.ts'
-import type { Users } from '../logins/users.ts'
-import { SettingsInForce } from '../settings/in-force.ts'
 import type { Config } from '../settings/load.ts'
+import { superUsersOf } from '../settings/security/super-users.ts'
+import type { ClusterUsers } from './store-options.ts'
 
 export interface StoreAccountsOptions {
   readonly config: Config
@@ -39,7 +38,7 @@ export interface StoreAccountsOptions {
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
-  readonly users: Users
+  readonly users: ClusterUsers
   readonly signedLogins: SignedLogins
 }
 
@@ -56,7 +55,6 @@ export class StoreAccounts implements Accounts {
   readonly tokens: LoginTokens
   readonly sharesKeys: boolean
   readonly #isPublic: boolean
-  readonly #logins: LoginSettings
   readonly #superUsers: ReadonlySet<string>
 
   constructor(options: StoreAccountsOptions) {
@@ -71,30 +69,29 @@ export class StoreAccounts implements Accounts {
     )
     this.sharesKeys = !hasRules || config.value('allow.everyone.if.no.acl.found')
     this.#isPublic = config.value('loggerhead.kv.public')
-    this.#logins = { config, settings: new SettingsInForce(config, cluster.metadata) }
     this.#superUsers = hasRules ? superUsersOf(config) : new Set()
   }
 
   get needsLogin(): boolean {
-    return !this.#isPublic && (!this.sharesKeys || admissionPolicyOf(this.#logins).needsLogin)
+    return !this.#isPublic && (!this.sharesKeys || this.#options.users.admissionPolicy.needsLogin)
   }
 
   get protectsUsers(): boolean {
-    return admissionPolicyOf(this.#logins).isProtected
+    return this.#options.users.admissionPolicy.isProtected
   }
 
   needsLoginFrom(host: string): boolean {
-    return !this.#isPublic && !(this.sharesKeys && admissionOf(host, this.#logins).isOpen)
+    return !this.#isPublic && !(this.sharesKeys && this.#options.users.admitsAnonymous(host))
   }
 
   admits(host: string, user?: string): boolean {
     if (this.#isPublic && !this.protectsUsers) return true
-    if (admissionOf(host, this.#logins).isOpen) return true
+    if (this.#options.users.admitsAnonymous(host)) return true
     return user !== undefined && this.#options.users.storedAccountOf(user, host)?.isAdmitted === true
   }
 
   userOfCertificate(subject: string | undefined, host: string): string | undefined {
-    return userOfCertificate({ subject, host, port: 'kv' }, this.#logins)
+    return this.#options.users.userOfCertificate({ subject, host, port: 'kv' })
   }
 
   get access(): StoreAccess {
@@ -108,7 +105,7 @@ export class StoreAccounts implements Accounts {
   get changes(): number {
     const { credentials, logins } = this.#options.cluster.metadata
     return (
-      this.access.changes + credentials.changes + logins.changes + admissionPolicyOf(this.#logins).version
+      this.access.changes + credentials.changes + logins.changes + this.#options.users.admissionPolicy.version
     )
   }
 

@@ -23,7 +23,7 @@ import {
 import { hash, hashPassword } from '../../security/hashes.ts'
 import { findCredential, type LoginOrigin, PasswordLogins } from '../../security/password-logins.ts'
 import type { Login } from '../../security/sasl/mechanism.ts'
-import { admissionOf, type LoginSettings } from './admission.ts'
+import { admissionOf, admissionPolicyOf, type LoginSettings, userOfCertificate } from './admission.ts'
 import { jaasUsers } from './jaas-users.ts'
 
 export interface UsersOptions extends LoginSettings {
@@ -60,6 +60,18 @@ export class Users {
     for (const { name, protocol } of config.listeners)
       if (protocol.startsWith('SASL') && config.valueFor(name, 'sasl.enabled.mechanisms').includes('PLAIN'))
         this.#jaasPasswords.set(name, jaasUsers(config.valueFor(name, 'sasl.jaas.config', 'PLAIN') ?? ''))
+  }
+
+  get admissionPolicy(): ReturnType<typeof admissionPolicyOf> {
+    return admissionPolicyOf(this.#options)
+  }
+
+  admitsAnonymous(host: string): boolean {
+    return admissionOf(host, this.#options).isOpen
+  }
+
+  userOfCertificate(client: Parameters<typeof userOfCertificate>[0]): string | undefined {
+    return userOfCertificate(client, this.#options)
   }
 
   jaasPasswordOf(user: string, listener: string): string | undefined {

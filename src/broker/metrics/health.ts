@@ -8,6 +8,7 @@
  */
 
 import type { Disk } from '../../base/disk.ts'
+import type { HealthCheck } from '../../base/health-check.ts'
 import type { RetentionClock } from '../../base/retention-clock.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { HEALTHY_DISK, isWorse } from '../../cluster/leadership/disk-state.ts'
@@ -19,16 +20,6 @@ import type { Server } from '../connections/server.ts'
 import type { DiskSpace } from '../disk-space.ts'
 import type { SettingsAgreement } from '../settings/agreement.ts'
 import type { RecentLosses } from './recent-losses.ts'
-
-/**
- * A condition that must be met before the broker is ready. If it is not met, `reason` says why. A condition
- * that is met may have a reason too, if something is wrong that another broker cannot do better.
- */
-export interface HealthCheck {
-  readonly name: string
-  readonly ok: boolean
-  readonly reason?: string
-}
 
 /** The state of a cluster, as far as one of its nodes knows it. */
 export interface ClusterHealth {

@@ -61,6 +61,13 @@ export class StateClient {
     this.#budget = new TurnQueue(options.clock)
   }
 
+  /** Reads the state of a share partition without fencing its leader. Undefined if it has none. */
+  peek(key: ShareKey): Promise<OutputOf<'read'> | undefined> {
+    return this.call('read', key, { leaderEpoch: -1 }).catch(error =>
+      isRefusal(error) ? undefined : Promise.reject(error),
+    )
+  }
+
   /**
    * Rejects with a refusal (`isRefusal`), with UNKNOWN_TOPIC_OR_PARTITION if the topic was deleted, or with
    * COORDINATOR_NOT_AVAILABLE if the outcome is unknown.

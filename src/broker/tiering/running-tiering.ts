@@ -1,6 +1,7 @@
 /** Connects the parts of tiered storage with each other, with the store and with the broker's settings. */
 
 import type { BufferPool } from '../../base/buffer-pool.ts'
+import type { HealthCheck } from '../../base/health-check.ts'
 import { MeteredStore, type StoreTraffic } from '../../base/objects/metered-store.ts'
 import type { RetentionClock } from '../../base/retention-clock.ts'
 import type { World } from '../../base/world.ts'
@@ -12,18 +13,17 @@ import { Tiers } from '../../cluster/tier/tiers.ts'
 import { UploadQuota } from '../../cluster/tier/upload-quota.ts'
 import { DeleteDelay } from '../../storage/remote/delete-delay.ts'
 import { PieceCache } from '../../storage/remote/piece-cache.ts'
-import type { BrokerContext } from '../context.ts'
-import type { HealthCheck } from '../metrics/health.ts'
 import { Leaders } from '../requests/broker-request.ts'
 import { openStore } from './open-store.ts'
 import { Snapshots } from './snapshots.ts'
 import { StoreCheck } from './store-check.ts'
+import type { TieringContext } from './tiering-context.ts'
 
 export interface TieringOptions {
   world: World
   time: RetentionClock
   pool: BufferPool
-  context: BrokerContext
+  context: TieringContext
   /** Serves a request of Kafka's protocol that this broker sends to itself. */
   serveOwn: (frame: Buffer) => Promise<Buffer>
 }
@@ -71,7 +71,6 @@ export class RunningTiering {
       if (cluster.hasOthers && metadata.findBroker(cluster.nodeId)?.lacksStore) return LACKS_STORE
       return context.settings.value(REMOTE_READ_ONLY) ? READ_ONLY : undefined
     }
-    context.remote = this
     const name = `probes/${cluster.clusterId}-${cluster.nodeId}`
     const isReadOnly = () => this.tiers.whyReadOnly() !== undefined
     this.#check = new StoreCheck({ store, name, clock, logger, isReadOnly })
@@ -117,7 +116,7 @@ export class RunningTiering {
   }
 }
 
-function openCache({ disk }: World, pool: BufferPool, context: BrokerContext): PieceCache {
+function openCache({ disk }: World, pool: BufferPool, context: TieringContext): PieceCache {
   const { config, settings, directories, space, clock, responses } = context
   const { root } = directories[0]!
   return new PieceCache({

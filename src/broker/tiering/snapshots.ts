@@ -6,10 +6,11 @@
  * - Older snapshots go one delete delay after newer ones have replaced them, and only if they have this
  *   cluster's UUID.
  */
+
 import type { Timer } from '../../base/clock.ts'
 import type { ObjectStore } from '../../base/objects/object-store.ts'
 import type { Random } from '../../base/random.ts'
-import { KV_TOPIC } from '../../kv/region/region-log.ts'
+import { KV_TOPIC } from '../../protocol/internal/topic-names.ts'
 import {
   encodeSnapshot,
   kvPartName,
@@ -20,9 +21,9 @@ import {
 } from '../../storage/remote/cluster-snapshot.ts'
 import type { DeleteDelay } from '../../storage/remote/delete-delay.ts'
 import { newObjectId } from '../../storage/remote/names.ts'
-import type { BrokerContext } from '../context.ts'
 import type { Leaders } from '../requests/broker-request.ts'
 import { TOO_LARGE, takeSnapshot } from './take-snapshot.ts'
+import type { TieringContext } from './tiering-context.ts'
 
 const SNAPSHOTS_KEPT = 6
 const KV_SNAPSHOTS_KEPT = 2
@@ -33,7 +34,7 @@ const CHECK_MS = 30_000
 const FAILURES_TOLERATED = 1
 
 export interface SnapshotsOptions {
-  readonly broker: BrokerContext
+  readonly broker: TieringContext
   readonly leaders: Leaders
   /** Returns the store, or undefined while this cluster must not write to it. */
   readonly writableStore: () => ObjectStore | undefined

@@ -19,11 +19,10 @@ import { ListOffsets } from '../../protocol/messages/list-offsets.ts'
 import { OffsetFetch } from '../../protocol/messages/offset-fetch.ts'
 import type { DecodedResponseOf } from '../../protocol/schema.ts'
 import { type ClusterSnapshot, emptySnapshot } from '../../storage/remote/cluster-snapshot.ts'
-import type { BrokerContext } from '../context.ts'
 import { PartitionSharedLog } from '../internal-topics/partition-shared-log.ts'
 import { type Leaders, requireSuccess } from '../requests/broker-request.ts'
 import { topicSettings } from '../settings/topic-settings.ts'
-import { isRefusal } from '../sharing/state-client.ts'
+import type { TieringContext } from './tiering-context.ts'
 
 const GROUPS_AT_ONCE = 20
 const PARTITIONS_AT_ONCE = 500
@@ -44,7 +43,7 @@ const RESOURCES = [
 ] as const
 const COMPACTED = `${SCHEMAS_TOPIC} was compacted while it was read: if that happens often, raise its segment.ms and segment.bytes`
 
-export async function takeSnapshot(broker: BrokerContext, leaders: Leaders): Promise<ClusterSnapshot> {
+export async function takeSnapshot(broker: TieringContext, leaders: Leaders): Promise<ClusterSnapshot> {
   const snapshot = emptySnapshot()
   // Offsets come first, so that the snapshot has the topic of each of them.
   await addGroups(snapshot, broker, leaders)
@@ -56,7 +55,7 @@ export async function takeSnapshot(broker: BrokerContext, leaders: Leaders): Pro
   return snapshot
 }
 
-async function addTopics(snapshot: ClusterSnapshot, broker: BrokerContext, leaders: Leaders): Promise<void> {
+async function addTopics(snapshot: ClusterSnapshot, broker: TieringContext, leaders: Leaders): Promise<void> {
   const { metadata } = broker.cluster
   const elsewhere = await findEndsElsewhere(broker, leaders)
   for (const name of metadata.topicNamesFrom('')) {
@@ -82,7 +81,7 @@ async function addTopics(snapshot: ClusterSnapshot, broker: BrokerContext, leade
  * Returns the highest end of each topic among the partitions of which this broker has no replica. It leaves
  * out those whose leader does not respond: one offline partition must not stop all snapshots.
  */
-async function findEndsElsewhere({ cluster, internalTopics, turnBudget }: BrokerContext, leaders: Leaders) {
+async function findEndsElsewhere({ cluster, internalTopics, turnBudget }: TieringContext, leaders: Leaders) {
   const byLeader = new Map<
     number,
     { name: string; partitions: { partitionIndex: number; timestamp: number }[] }[]
@@ -114,7 +113,7 @@ function highestOffsetOf(
   topicId: string,
   partitions: number,
   endElsewhere: number,
-  { cluster }: BrokerContext,
+  { cluster }: TieringContext,
 ): number {
   let highest = 0
   for (let index = 0; index < partitions; index++) {
@@ -124,7 +123,7 @@ function highestOffsetOf(
   return highest
 }
 
-async function addGroups(snapshot: ClusterSnapshot, broker: BrokerContext, leaders: Leaders): Promise<void> {
+async function addGroups(snapshot: ClusterSnapshot, broker: TieringContext, leaders: Leaders): Promise<void> {
   const log = broker.cluster.metadata.findTopic(GROUP_TOPIC)
   const coordinators = () => log?.partitions.map((_, index) => leaders.of(log, index)) ?? []
   const before = coordinators()
@@ -160,7 +159,7 @@ async function addGroups(snapshot: ClusterSnapshot, broker: BrokerContext, leade
 function addOffsets(
   { offsets }: ClusterSnapshot,
   { groups }: DecodedResponseOf<typeof OffsetFetch>,
-  { cluster }: BrokerContext,
+  { cluster }: TieringContext,
 ): number {
   const before = offsets.length
   for (const found of groups)
@@ -177,17 +176,14 @@ function addOffsets(
 async function addQueues(
   { queues }: ClusterSnapshot,
   { groups }: DecodedResponseOf<typeof DescribeShareGroupOffsets>,
-  { cluster, sharing, turnBudget }: BrokerContext,
+  { cluster, sharing, turnBudget }: TieringContext,
 ): Promise<number> {
   let count = 0
   for (const { groupId, topics } of groups.map(requireSuccess))
     for (const { topicName: topic, topicId, partitions } of topics)
       for (const { partitionIndex: partition } of cluster.metadata.findTopicById(topicId) ? partitions : []) {
-        const { startOffset: offset, stateBatches } = await sharing.states
-          .call('read', { groupId, topicId, partition }, { leaderEpoch: -1 })
-          .catch(error =>
-            isRefusal(error) ? { startOffset: NO_START, stateBatches: [] } : Promise.reject(error),
-          )
+        const state = await sharing.states.peek({ groupId, topicId, partition })
+        const { startOffset: offset, stateBatches } = state ?? { startOffset: NO_START, stateBatches: [] }
         queues.push({ group: groupId, topic, partition, offset, stateBatches })
         count += 1 + stateBatches.length
         await turnBudget.pause()
@@ -197,7 +193,7 @@ async function addQueues(
 
 async function addSubscriptions(
   snapshot: ClusterSnapshot,
-  { subscriptions, config }: BrokerContext,
+  { subscriptions, config }: TieringContext,
 ): Promise<void> {
   const saved = await subscriptions?.save(config.value('loggerhead.remote.copy.secrets'))
   for (const one of saved?.subscriptions ?? []) snapshot.subscriptions.push(one)
@@ -206,7 +202,7 @@ async function addSubscriptions(
 
 async function addSettings(
   { settings, quotas }: ClusterSnapshot,
-  { cluster: { metadata }, turnBudget }: BrokerContext,
+  { cluster: { metadata }, turnBudget }: TieringContext,
 ): Promise<void> {
   // The other settings of brokers belong to their machines, or are secret.
   const defaults = [...metadata.configsOf(ConfigResource.BROKER, '')].filter(([name]) =>
@@ -227,7 +223,7 @@ async function addSettings(
   }
 }
 
-async function addSchemas(snapshot: ClusterSnapshot, broker: BrokerContext): Promise<void> {
+async function addSchemas(snapshot: ClusterSnapshot, broker: TieringContext): Promise<void> {
   if (!broker.cluster.metadata.findTopic(SCHEMAS_TOPIC)) return
   const topic = { name: SCHEMAS_TOPIC, featureLevel: FeatureLevel.SCHEMAS, configs: {} }
   const log = new PartitionSharedLog(topic, broker, () => Promise.reject(new Error('it serves no calls')))
@@ -255,7 +251,7 @@ async function addSchemas(snapshot: ClusterSnapshot, broker: BrokerContext): Pro
   for (const [key, value] of newest) snapshot.schemas.push({ key, value })
 }
 
-function addAccess(snapshot: ClusterSnapshot, { cluster, config }: BrokerContext): void {
+function addAccess(snapshot: ClusterSnapshot, { cluster, config }: TieringContext): void {
   const { credentials, acls, storeAccess, certificates } = cluster.metadata
   if (certificates.has('authority'))
     snapshot.leftOut.push("the cluster's certificate authority: clients must trust that of the new cluster")

@@ -2,19 +2,21 @@
  * Loads tiered storage when a broker first needs it: at its start if it has a store, and otherwise when it
  * meets a tiered partition or a purge. It is the only file of its folder that every start loads.
  */
+import type { HealthCheck } from '../../base/health-check.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { LACKS_STORE } from '../../cluster/membership/cluster-store.ts'
-import type { HealthCheck } from '../metrics/health.ts'
 import type { RunningTiering, TieringOptions } from './running-tiering.ts'
 
 export class Tiering {
   /** Undefined until it is loaded. */
   running: RunningTiering | undefined
   readonly #options: TieringOptions
+  readonly #onLoaded: (running: RunningTiering) => void
   #loading: Promise<void> | undefined
   #isClosed = false
 
-  constructor(options: TieringOptions) {
+  constructor(options: TieringOptions, onLoaded: (running: RunningTiering) => void) {
+    this.#onLoaded = onLoaded
     this.#options = options
   }
 
@@ -40,8 +42,10 @@ export class Tiering {
 
   #load(): Promise<void> {
     this.#loading ??= import('./running-tiering.ts').then(({ RunningTiering }) => {
-      if (!this.#isClosed) this.running = new RunningTiering(this.#options)
-      return this.running?.store.loaded
+      if (this.#isClosed) return
+      this.running = new RunningTiering(this.#options)
+      this.#onLoaded(this.running)
+      return this.running.store.loaded
     })
     return this.#loading
   }

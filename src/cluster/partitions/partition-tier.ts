@@ -18,13 +18,13 @@ import { KafkaError } from '../../protocol/errors.ts'
 import { findAborted } from '../../storage/log/aborted-index.ts'
 import { type EpochEnd, LeaderEpochs } from '../../storage/log/leader-epochs.ts'
 import type { TimestampedOffset } from '../../storage/log/timestamp-search.ts'
-import type { ReadBounds } from '../../storage/remote/chunks.ts'
 import type { TierRecord } from '../metadata/tier-table.ts'
 import { findJumps, JUMP_OFFSETS_MIN, skipOffsets } from './offset-jump.ts'
 import {
   emptySlice,
   type PartitionSlice,
   type Pending,
+  type ReadBounds,
   type RemoteReader,
   type TieredReplica,
 } from './remote-reader.ts'

@@ -8,7 +8,6 @@ import type { LogSlice } from '../../storage/log/log-reader.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import type { AbortedTransaction } from '../../storage/log/producers/aborted-transactions.ts'
 import type { RecordSource, TimestampedOffset } from '../../storage/log/timestamp-search.ts'
-import type { ReadBounds } from '../../storage/remote/chunks.ts'
 import type { TierRecord } from '../metadata/tier-table.ts'
 import type { Replica } from '../replica/replica.ts'
 
@@ -76,4 +75,12 @@ export async function untilLoaded(
     if (slice.pending.error) throw slice.pending.error
     await slice.pending.retry
   }
+}
+
+export interface ReadBounds {
+  readonly bytesMax: number
+  /** All offsets of the slice are below it. */
+  readonly limit: number
+  readonly needsOne: boolean
+  readonly listsAborted: boolean
 }

@@ -23,7 +23,6 @@ import {
   isIntact,
   manifestOf,
   placesFrom,
-  type ReadBounds,
   type RemoteSlice,
   readPlace,
 } from '../../storage/remote/chunks.ts'
@@ -35,6 +34,7 @@ import {
   type PartitionSlice,
   type Pending,
   type ReadableTier,
+  type ReadBounds,
   type RemoteReader,
   type TieredReplica,
 } from '../partitions/remote-reader.ts'

@@ -1,11 +1,12 @@
 /**
  * Finds the broker that leads the key-value store. If it dies or is replaced, tries again with the next one.
  */
+
 import type { Timer } from '../../base/clock.ts'
 import { isKvError, KvError, type KvErrorName } from '../../kv/errors.ts'
-import { KV_TOPIC } from '../../kv/region/region-log.ts'
 import type { KvStore } from '../../kv/server/kv-store.ts'
 import { KafkaError } from '../../protocol/errors.ts'
+import { KV_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { isTemporaryError, type Node, type Nodes } from '../nodes.ts'
 
 /** Errors after which a write may have taken effect. */

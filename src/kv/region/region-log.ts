@@ -1,10 +1,5 @@
 /** The log of a region, as the store uses it. `broker/kv` implements it with a partition. */
 
-/** The topic with the log of the store, or of its first region. Clients of Kafka can only read it. */
-export const KV_TOPIC = '__kv'
-/** The topic with the logs of all regions but the first, once the store is split. */
-export const KV_REGIONS_TOPIC = '__kv_regions'
-
 export interface LoggedCommand {
   readonly offset: number
   /** Identifies the proposal on the node that has made it. */

@@ -1,4 +1,4 @@
-/** The names of the topics in which Kafka and its schema registry keep their state. Clients know them too. */
+/** The names of the topics in which the brokers and the schema registry keep their state. */
 
 /** The metadata log (KIP-595). It is no topic for clients, but its folder and some APIs have this name. */
 export const METADATA_TOPIC = '__cluster_metadata'
@@ -8,6 +8,10 @@ export const GROUP_TOPIC = '__consumer_offsets'
 export const TRANSACTION_TOPIC = '__transaction_state'
 /** Topic whose partitions are the logs of the share coordinators (KIP-932). */
 export const SHARE_STATE_TOPIC = '__share_group_state'
+/** The topic with the log of the key-value store, or of its first region. Clients can only read it. */
+export const KV_TOPIC = '__kv'
+/** The topic with the logs of all regions but the first, once the store is split. */
+export const KV_REGIONS_TOPIC = '__kv_regions'
 /** The log of the schema registry. Confluent's registry can use it too, so it is not marked as internal. */
 export const SCHEMAS_TOPIC = '_schemas'
 /**

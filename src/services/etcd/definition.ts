@@ -2,7 +2,7 @@
  * The API of etcd 3.7 for the key-value store: gRPC (`grpc/`), and the same with JSON and a plain API for
  * keys over HTTP (`http/`). The store itself belongs to the broker, and has its settings there.
  */
-import { KV_TOPIC } from '../../kv/region/region-log.ts'
+import { KV_TOPIC } from '../../protocol/internal/topic-names.ts'
 import type { ServiceDefinition } from '../service.ts'
 import { settings } from './settings.ts'
 

@@ -9,7 +9,7 @@
  */
 
 import { clockValue } from '../../base/counter-jump.ts'
-import type { HealthCheck } from '../../broker/metrics/health.ts'
+import type { HealthCheck } from '../../base/health-check.ts'
 import type { Service, ServiceHost } from '../service.ts'
 import { RegistryAccess } from './access.ts'
 import { ThreadedAnalyzer } from './analyzer.ts'

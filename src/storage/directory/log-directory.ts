@@ -742,3 +742,8 @@ export class LogDirectory {
     await this.#files.requirePresent().catch(error => this.#environment.isClosing || this.journal.fail(error))
   }
 }
+
+/** Returns the disk through which the files of a log directory are changed. */
+export function diskOf(directories: readonly LogDirectory[], root: string): Disk {
+  return directories.find(directory => directory.root === root)!.environment.disk
+}

@@ -8,7 +8,9 @@
  * Invariant: a block is compared with its checksum each time it is read. The upload has checked its batches,
  * and this checksum also covers their offsets and epochs, which their own do not.
  */
+
 import { crc32c } from '../../base/crc32c.ts'
+import type { ReadBounds } from '../../cluster/partitions/remote-reader.ts'
 import { addBatches, type LogSlice } from '../log/log-reader.ts'
 import type { AbortedTransaction } from '../log/producers/aborted-transactions.ts'
 import type { Archive } from './archive.ts'
@@ -47,14 +49,6 @@ export interface Miss {
 export interface RemoteSlice extends LogSlice {
   /** The aborted transactions that overlap the batches. */
   aborted: AbortedTransaction[]
-}
-
-export interface ReadBounds {
-  readonly bytesMax: number
-  /** All offsets of the slice are below it. */
-  readonly limit: number
-  readonly needsOne: boolean
-  readonly listsAborted: boolean
 }
 
 /** A read takes a block that may not fit, if it exceeds the room by no more than this. */

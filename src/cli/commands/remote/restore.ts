@@ -1,9 +1,10 @@
 /** `loggerhead remote restore`: fills a running cluster from the store of a lost one; see `cli/restore`. */
+
 import type { Command } from 'commander'
 import { writePrivateFile } from '../../../base/node/private-file.ts'
 import type { ObjectStore } from '../../../base/objects/object-store.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
-import { KV_TOPIC } from '../../../kv/region/region-log.ts'
+import { KV_TOPIC } from '../../../protocol/internal/topic-names.ts'
 import { findKvParts } from '../../../storage/remote/cluster-snapshot.ts'
 import { type ClusterOptions, withClient, withClusterOptions } from '../../connect/cluster-options.ts'
 import { InputError, UsageError } from '../../failure.ts'

@@ -2,7 +2,7 @@
  * Holds the parts of the event bus on one broker. A part is created when it is first needed, so a broker pays
  * only for the features that its clients use.
  */
-import type { HealthCheck } from '../../../broker/metrics/health.ts'
+import type { HealthCheck } from '../../../base/health-check.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import type { Principal } from '../../../security/authorizer.ts'

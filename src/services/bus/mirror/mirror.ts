@@ -10,15 +10,16 @@
  * - A transaction has whole revisions. The copy is one transaction.
  * - The creator's rights are checked after each read of the store. Even aborted records can be read.
  */
+
 import { waitAtMost } from '../../../base/clock.ts'
 import { onAbort } from '../../../base/connection-fault.ts'
 import { isKvError, KvError } from '../../../kv/errors.ts'
 import { EventType } from '../../../kv/messages.ts'
 import type { KvEvent } from '../../../kv/mvcc/write-set.ts'
-import { KV_TOPIC } from '../../../kv/region/region-log.ts'
 import type { KvStore } from '../../../kv/server/kv-store.ts'
 import { StoredChanges } from '../../../kv/server/stored-changes.ts'
 import type { Watcher } from '../../../kv/server/watcher.ts'
+import { KV_TOPIC } from '../../../protocol/internal/topic-names.ts'
 import { failureOf } from '../../api/failure.ts'
 import type { Bus } from '../core/context.ts'
 import { copy } from './copy.ts'

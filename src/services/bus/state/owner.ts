@@ -8,10 +8,11 @@
  * - A name exists while its store has an item.
  * - No worker runs in a partition with a record that this version cannot read. It would act on half a state.
  */
+
 import { nextTurn, pause, type Timer, waitAtMost } from '../../../base/clock.ts'
+import type { HealthCheck } from '../../../base/health-check.ts'
 import { Semaphore } from '../../../base/semaphore.ts'
 import type { StateMachine } from '../../../broker/internal-topics/internal-topic.ts'
-import type { HealthCheck } from '../../../broker/metrics/health.ts'
 import type { ReplicatedLog } from '../../../cluster/partitions/replicated-log.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import { isEnd, type LoggedRecord } from '../../../protocol/logged-entry.ts'
