@@ -319,7 +319,7 @@ describe('the world outside is handed in:', () => {
     {
       what: 'node:module',
       in: [
-        /^src\/base\/(?:crc32c|linear-pattern)\.ts$/,
+        /^src\/base\/(?:crc32c|lazy-library|linear-pattern)\.ts$/,
         // The parser of ASN.1 is loaded for the first key store or client certificate.
         /^src\/base\/certificates\/der-reader\.ts$/,
         // The validator of JSON Schema is loaded for the first payload.

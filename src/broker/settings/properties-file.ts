@@ -1,11 +1,7 @@
-/**
- * Parses `server.properties`, a file in the format of java.util.Properties:
- *
- * - A line that begins with `#` or `!` is a comment.
- * - If a line ends with a backslash, it continues on the next line.
- * - A name ends at `=`, `:` or white space.
- * - Names and values can contain escapes (`\n`, `\u00e9`, `\=`).
- */
+/** Reads and writes files in the format of java.util.Properties, such as `server.properties`. */
+import { lazyLibrary } from '../../base/lazy-library.ts'
+
+const parser = lazyLibrary<typeof import('properties-file/parser')>('properties-file/parser')
 
 /** A setting in a properties file. */
 export interface Property {
@@ -20,55 +16,29 @@ export class PropertiesError extends Error {
 }
 
 export function parseProperties(source: string): Property[] {
-  return logicalLines(source).map(({ text, line }) => {
-    const end = keyEnd(text)
-    const value = text.slice(end).replace(/^[ \t\f]*[=:]?[ \t\f]*/, '')
-    return { name: plainText(text.slice(0, end), line), text: plainText(value, line), line }
-  })
+  const properties = tryParse(source)
+  if (properties) return properties
+  // The library's only error names no line, and quotes the broken escape, which may be part of a password.
+  const line = source.split(/\r\n?|\n/).findIndex(text => !tryParse(text)) + 1
+  throw new PropertiesError(`${line > 0 ? `line ${line}: ` : ''}\\u needs four hexadecimal digits`)
 }
 
-/** Returns the line from which `parseProperties` reads this name and this text. */
+function tryParse(source: string): Property[] | undefined {
+  const { Properties } = parser()
+  try {
+    const nodes = new Properties(source).getProperties()
+    return nodes.map(({ key, value, startingLineNumber }) => ({
+      name: key,
+      text: value,
+      line: startingLineNumber,
+    }))
+  } catch {
+    return undefined
+  }
+}
+
+/** Returns the line for a property. The library would also escape the colon in `localhost:9092`. */
 export function formatProperty(name: string, text: string): string {
   const escaped = (part: string) => part.replace(/[\\\t\n\r\f]/g, char => JSON.stringify(char).slice(1, -1))
   return `${escaped(name).replace(/[=: #!]/g, '\\$&')}=${escaped(text).replace(/^ /, '\\ ')}`
-}
-
-/**
- * Returns the lines that are neither blank nor comments. Each line is joined with the lines that continue it.
- */
-function logicalLines(source: string): { text: string; line: number }[] {
-  const lines: { text: string; line: number }[] = []
-  let continues = false
-  for (const [index, raw] of source
-    .replace(/^\uFEFF/, '')
-    .split(/\r\n|\n|\r/)
-    .entries()) {
-    const text = raw.replace(/^[ \t\f]+/, '')
-    if (!continues && (text === '' || text.startsWith('#') || text.startsWith('!'))) continue
-    const isContinued = /(?:^|[^\\])(?:\\\\)*\\$/.test(text)
-    const part = isContinued ? text.slice(0, -1) : text
-    const last = lines.at(-1)
-    if (continues && last) last.text += part
-    else lines.push({ text: part, line: index + 1 })
-    continues = isContinued
-  }
-  return lines
-}
-
-function keyEnd(text: string): number {
-  for (let i = 0; i < text.length; i++) {
-    if (text[i] === '\\') i++
-    else if (/[=: \t\f]/.test(text[i]!)) return i
-  }
-  return text.length
-}
-
-const escapes: Record<string, string> = { t: '\t', n: '\n', r: '\r', f: '\f' }
-
-function plainText(text: string, line: number): string {
-  return text.replace(/\\(u[0-9a-fA-F]{4}|[\s\S])/g, (_, code: string) => {
-    if (code.length > 1) return String.fromCharCode(parseInt(code.slice(1), 16))
-    if (code === 'u') throw new PropertiesError(`line ${line}: \\u needs four hexadecimal digits`)
-    return escapes[code] ?? code
-  })
 }
