@@ -2,6 +2,7 @@
  * Prints results in the formats of etcdctl. A view has the forms of one result. Results that have no form for
  * the chosen format are refused.
  */
+import { cellPadding, columnWidth } from '../output/table.ts'
 import type { Terminal } from '../terminal.ts'
 import { jsonText } from './go-text.ts'
 import { ExitCode, KvFailure } from './kv-failure.ts'
@@ -45,7 +46,7 @@ function linesOf(view: View, format: Format): Iterable<Line> {
 /** Returns a table with frames. Headings are centred, and cells are aligned to the right. */
 function tableLines({ headings, rows }: Table): string[] {
   const titles = headings.map(heading => heading.toUpperCase())
-  const widths = titles.map((title, at) => Math.max(title.length, ...rows.map(row => row[at]!.length)))
+  const widths = titles.map((title, at) => columnWidth([title, ...rows.map(row => row[at]!)]))
   const rule = (left: string, middle: string, right: string) =>
     left + widths.map(width => '─'.repeat(width + 2)).join(middle) + right
   const line = (cells: readonly string[]) => `│ ${cells.join(' │ ')} │`
@@ -57,7 +58,7 @@ function tableLines({ headings, rows }: Table): string[] {
     rule('┌', '┬', '┐'),
     line(centred),
     rule('├', '┼', '┤'),
-    ...rows.map(row => line(row.map((cell, at) => cell.padStart(widths[at]!)))),
+    ...rows.map(row => line(row.map((cell, at) => cellPadding(cell, widths[at]!) + cell))),
     rule('└', '┴', '┘'),
   ]
 }

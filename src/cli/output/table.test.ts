@@ -15,6 +15,19 @@ test('fits columns to their contents, aligns numbers to the right, and shows mis
   expect(tableLines(['NAME', 'LAG'], [])).toEqual(['NAME  LAG'])
 })
 
+test('gives wide letters two columns, and combining marks none', () => {
+  const rows = [
+    ['订单组', 1],
+    ['e\u0301', 2],
+  ] as const
+  expect(tableLines(['GROUP', 'LAG'], rows)).toEqual(['GROUP   LAG', '订单组    1', 'e\u0301         2'])
+  expect(pairLines(rows)).toEqual(['订单组  1', 'e\u0301       2'])
+})
+
+test('formats more rows than a function can take as arguments', () => {
+  expect(tableLines(['NAME'], Array(200_000).fill(['a'])).length).toBe(200_001)
+})
+
 test('aligns the values of pairs', () => {
   expect(
     pairLines([

@@ -4,6 +4,7 @@
  * A cell can be an alert, which is red. `printResult` removes the colour if the result does not go to a
  * terminal, so the text of an alert must say the same.
  */
+import { lazyLibrary } from '../../base/lazy-library.ts'
 import type { TopicPartition } from '../../client/topic-partition.ts'
 
 export type Cell = string | number | boolean | null | undefined | Alert
@@ -12,6 +13,8 @@ export type Cell = string | number | boolean | null | undefined | Alert
 export interface Alert {
   readonly alert: string
 }
+
+const stringWidth = lazyLibrary<typeof import('fast-string-width')>('fast-string-width')
 
 const RED = '\x1b[31m'
 const PLAIN = '\x1b[39m'
@@ -28,14 +31,14 @@ export function withoutColours(line: string): string {
 export function tableLines(headings: readonly string[], rows: readonly (readonly Cell[])[]): string[] {
   const texts = rows.map(row => row.map(textOf))
   const columns = headings.map((heading, at) => ({
-    width: Math.max(heading.length, ...texts.map(row => row[at]?.length ?? 0)),
+    width: columnWidth([heading, ...texts.map(row => row[at] ?? '')]),
     isNumber: rows.length > 0 && rows.every(row => isNumber(row[at])) && rows.some(row => row[at] != null),
   }))
   const line = (cells: readonly string[], row: readonly Cell[] = []) =>
     columns
       .map(({ width, isNumber }, at) => {
         const text = cells[at] ?? ''
-        const space = ' '.repeat(width - text.length)
+        const space = cellPadding(text, width)
         return isNumber ? space + text : coloured(text, row[at]) + space
       })
       .join('  ')
@@ -45,8 +48,22 @@ export function tableLines(headings: readonly string[], rows: readonly (readonly
 
 /** Returns one line for each name and value, with the values aligned. */
 export function pairLines(pairs: readonly (readonly [string, Cell])[]): string[] {
-  const width = Math.max(...pairs.map(([name]) => name.length))
-  return pairs.map(([name, value]) => `${name.padEnd(width)}  ${coloured(textOf(value), value)}`)
+  const width = columnWidth(pairs.map(([name]) => name))
+  return pairs.map(([name, value]) => `${name}${cellPadding(name, width)}  ${coloured(textOf(value), value)}`)
+}
+
+/** Returns the width of the widest cell in a terminal. */
+export function columnWidth(cells: readonly string[]): number {
+  return cells.reduce((width, cell) => Math.max(width, displayWidth(cell)), 0)
+}
+
+/** Returns the spaces that fill a cell to the width of its column. */
+export function cellPadding(cell: string, width: number): string {
+  return ' '.repeat(width - displayWidth(cell))
+}
+
+function displayWidth(text: string): number {
+  return /\P{ASCII}/u.test(text) ? stringWidth().default(text) : text.length
 }
 
 function coloured(text: string, cell: Cell): string {
