@@ -1,3 +1,4 @@
+import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import {
   KEY_ID,
@@ -50,6 +51,13 @@ test('a form has the same fields and file, wherever its parts end', async () => 
 test.each([
   ['an end inside its file', 'IncompleteBody', formOf({}, 'text').replace(/xt\r.*/s, '')],
   ['no file', 'InvalidArgument', `${partOf('key', 'k')}--edge--\r\n`],
+  [
+    'a field without a name',
+    'MalformedPOSTRequest',
+    '--edge\r\nContent-Disposition: form-data\r\n\r\nx\r\n--edge--',
+  ],
+  ['a long preamble', 'MaxPostPreDataLengthExceededError', `${'a'.repeat(21_000)}\r\n${formOf({}, '')}`],
+  ['too much after its file', 'MalformedPOSTRequest', formOf({}, '') + 'a'.repeat(41_000)],
   ['a field twice', 'MalformedPOSTRequest', formOf({ key: 'a', KEY: 'b' }, '')],
   [
     'large fields',
@@ -57,6 +65,50 @@ test.each([
     formOf({ a: 'a'.repeat(15_000), b: 'b'.repeat(6_000) }, ''),
   ],
 ])('a form with %s yields %s', async (_, code, body) => expect(await parse(body)).toBe(code))
+
+test.each([
+  ['', ''],
+  ['filename="a\\"b.txt"; ', 'a"b.txt'],
+  ["filename*=UTF-8''%C3%A9.txt; ", 'é.txt'],
+])('the file with the parameter %j is named %j', async (parameter, filename) => {
+  const body = `${partOf('key', 'k', 'filename="key"; ')}${partOf('File', 'a', parameter)}--edge--`
+  expect(await parse(body)).toEqual([{ key: 'k' }, filename, 'a'])
+})
+
+test('a large file does not count towards the limit for fields', async () => {
+  const [fields, file] = [{ a: 'a'.repeat(20_000) }, '\r\n--edg'.repeat(30_000)]
+  for (const partBytes of [999, 1e6])
+    expect(await parse(formOf(fields, file), partBytes)).toEqual([fields, expect.any(String), file])
+})
+
+test('a file that resembles the boundary arrives unchanged', () => {
+  const files = fc.string({ unit: fc.constantFrom('\r', '\n', '\r\n', '-', '\r\n--edg', 'x') })
+  return fc.assert(
+    fc.asyncProperty(files, fc.integer({ min: 1, max: 40 }), async (file, partBytes) => {
+      expect(await parse(formOf({ a: file }, file), partBytes)).toEqual([
+        { a: file },
+        expect.any(String),
+        file,
+      ])
+    }),
+  )
+})
+
+test('a damaged form is read or refused with an error of S3, and never hangs', () => {
+  const tokens = ['\r\n', '--edge', '--', ';', '=', '"', 'Content-Type: a/b; charset=', 'constructor']
+  const unit = fc.constantFrom(...tokens, '--edge\r\nContent-Disposition: form-data', partOf('file', 'a'))
+  return fc.assert(
+    fc.asyncProperty(
+      fc.string({ unit, size: 'medium' }),
+      fc.integer({ min: 1, max: 200 }),
+      async (body, partBytes) => {
+        const outcome = await parse(body, partBytes)
+        if (!Array.isArray(outcome))
+          expect(outcome).toMatch(/^(MalformedPOSTRequest|InvalidArgument|IncompleteBody)$/)
+      },
+    ),
+  )
+})
 
 const BUCKET = { bucket: 'b' }
 test.each<[string, string | undefined, unknown[], Fields, string?]>([

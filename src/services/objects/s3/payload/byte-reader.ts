@@ -1,5 +1,5 @@
 /**
- * Reads a stream by lengths and delimiters, for the parsers of `aws-chunked` and of forms.
+ * Reads a stream by lengths and delimiters, for the parser of `aws-chunked`.
  *
  * Invariant: it holds one part of the stream and at most the bytes that its caller allows.
  */
@@ -7,13 +7,11 @@ import { s3Error } from '../../state/errors.ts'
 
 export class ByteReader {
   readonly #parts: AsyncIterator<Buffer>
-  #held: Buffer
+  #held: Buffer = Buffer.alloc(0)
   #isBorrowed = false
 
-  /** `prefix` is read before the stream. */
-  constructor(source: AsyncIterable<Buffer>, prefix = '') {
+  constructor(source: AsyncIterable<Buffer>) {
     this.#parts = source[Symbol.asyncIterator]()
-    this.#held = Buffer.from(prefix)
   }
 
   /** Returns at least one byte. Throws IncompleteBody at the end of the stream. */
@@ -22,19 +20,7 @@ export class ByteReader {
     return this.#take(bytesMax)
   }
 
-  /** Yields the bytes before a delimiter, and skips it. Throws IncompleteBody if the stream has none. */
-  async *until(delimiter: string): AsyncGenerator<Buffer> {
-    for (;;) {
-      const position = this.#held.indexOf(delimiter, 0, 'latin1')
-      // The last bytes may be the beginning of the delimiter.
-      const bytes = position >= 0 ? position : this.#held.length - delimiter.length + 1
-      if (bytes > 0) yield this.#take(bytes)
-      if (position >= 0) return void this.#take(delimiter.length)
-      if (!(await this.#fill())) throw s3Error('IncompleteBody')
-    }
-  }
-
-  /** Like `until`, but returns the bytes as UTF-8, or undefined if they are too many. */
+  /** Returns the UTF-8 text before a delimiter and skips both, or returns undefined if it is too long. */
   async text(delimiter: string, bytesMax: number): Promise<string | undefined> {
     for (let searched = 0; searched <= bytesMax; ) {
       const position = this.#held.indexOf(delimiter, searched, 'latin1')

@@ -4,9 +4,11 @@
  * Invariants:
  * - Only the fields are held in memory, and they have a limit.
  * - The stream of the file ends only with the whole body. As at Amazon, fields after it do not count.
+ * - busboy gets one piece at a time and never queues one, so whatever it throws reaches the caller.
+ * - Nothing waits for its `finish` event, which never comes if jest fakes `process.nextTick`.
  */
+import { Busboy, type BusboyInstance } from '@fastify/busboy'
 import { s3Error } from '../../state/errors.ts'
-import { ByteReader } from './byte-reader.ts'
 
 const FIELDS_BYTES_MAX = 20 << 10
 
@@ -24,41 +26,76 @@ export async function withForm<Result>(
   contentType: string,
   use: (form: Form) => Promise<Result>,
 ): Promise<Result> {
-  const boundary = /^multipart\/form-data\s*;/i.test(contentType) && parameterOf(contentType, 'boundary')
-  if (!boundary || boundary.length > 200)
-    throw s3Error('PreconditionFailed', 'A POST to a bucket must be multipart/form-data, with a boundary.')
-  const delimiter = `\r\n--${boundary}`
-  const reader = new ByteReader(body, '\r\n')
-  let bytesLeft = FIELDS_BYTES_MAX
-  const textUntil = async (end: string) => {
-    const text = await reader.text(end, bytesLeft)
-    if (text === undefined) throw s3Error('MaxPostPreDataLengthExceededError')
-    bytesLeft -= Buffer.byteLength(text + end)
-    return text
-  }
+  const parser = createParser(contentType)
+  const fields = new Map<string, string>()
+  const fileParts: Buffer[] = []
+  let filename: string | undefined
+  let hasBadName = false
+  let isFileComplete = false
+  parser.on('field', (name: string | undefined, value) => {
+    if (filename !== undefined) return
+    if (name === undefined || fields.has(name.toLowerCase())) hasBadName = true
+    else fields.set(name.toLowerCase(), value)
+  })
+  parser.on('file', (_, stream, name = '') => {
+    filename = name
+    stream.on('data', part => fileParts.push(part))
+    stream.on('end', () => (isFileComplete = true))
+  })
+  const progress = feed(parser, body)
   async function* file() {
-    yield* reader.until(delimiter)
-    if (!(await reader.rest(FIELDS_BYTES_MAX))?.match(/^(?:--|\r\n)/)) throw s3Error('MalformedPOSTRequest')
+    let bytesMax = 2 * FIELDS_BYTES_MAX
+    for (let bytes: number | undefined = 0; bytes !== undefined; bytes = (await progress.next()).value) {
+      for (const part of fileParts.splice(0)) {
+        bytesMax += part.length
+        yield part
+      }
+      if (bytes > bytesMax) throw s3Error('MalformedPOSTRequest')
+    }
+    if (!isFileComplete) throw s3Error('IncompleteBody')
   }
   try {
-    const fields = new Map<string, string>()
-    for (await textUntil(delimiter); (await textUntil('\r\n')) !== '--'; ) {
-      const [disposition = ''] = /^content-disposition:.*/im.exec(await textUntil('\r\n\r\n')) ?? []
-      const name = parameterOf(disposition, 'name')?.toLowerCase()
-      if (name === undefined || fields.has(name))
-        throw s3Error('MalformedPOSTRequest', 'Each field of a form needs a name of its own.')
-      const filename = parameterOf(disposition, 'filename')?.split(/[/\\]/).at(-1) ?? ''
-      if (name === 'file') return await use({ fields, filename, file: file() })
-      fields.set(name, await textUntil(delimiter))
+    for (;;) {
+      const { done, value: bytes } = await progress.next()
+      if (hasBadName) throw s3Error('MalformedPOSTRequest', 'Each field of a form needs a name of its own.')
+      if (filename !== undefined) return await use({ fields, filename, file: file() })
+      if (done) throw s3Error('InvalidArgument', 'The form needs a field with the name "file".')
+      if (bytes >= FIELDS_BYTES_MAX) throw s3Error('MaxPostPreDataLengthExceededError')
     }
-    throw s3Error('InvalidArgument', 'The form needs a field with the name "file".')
   } finally {
-    await reader.close()
+    await progress.return(undefined)
   }
 }
 
-function parameterOf(header: string, name: string): string | undefined {
-  for (const [, found, quoted, plain] of header.matchAll(/; *([\w*-]+)=(?:"([^"]*)"|([^\s;]*))/g))
-    if (found!.toLowerCase() === name) return quoted ?? plain
-  return undefined
+function createParser(contentType: string): BusboyInstance {
+  try {
+    if (/^multipart\/form-data\s*;/i.test(contentType))
+      return new Busboy({
+        headers: { 'content-type': contentType },
+        // The file need not have a file name, and some clients give one to every field.
+        isPartAFile: name => name?.toLowerCase() === 'file',
+        limits: { files: 1 },
+        highWaterMark: Number.MAX_SAFE_INTEGER,
+        fileHwm: Number.MAX_SAFE_INTEGER,
+      })
+  } catch {
+    // The boundary is missing or too long.
+  }
+  throw s3Error('PreconditionFailed', 'A POST to a bucket must be multipart/form-data, with a boundary.')
+}
+
+/** Yields the number of bytes parsed so far, after each piece. A piece ends exactly at the limit for fields. */
+async function* feed(parser: BusboyInstance, body: AsyncIterable<Buffer>): AsyncGenerator<number, undefined> {
+  let bytes = 0
+  for await (let rest of body)
+    while (rest.length > 0) {
+      // busboy keeps views of its input, and the server reuses the memory of the body.
+      const piece = Buffer.from(rest.subarray(0, FIELDS_BYTES_MAX - (bytes % FIELDS_BYTES_MAX)))
+      await new Promise(resolve => parser.write(piece, resolve)).catch(() => {
+        throw s3Error('MalformedPOSTRequest')
+      })
+      rest = rest.subarray(piece.length)
+      bytes += piece.length
+      yield bytes
+    }
 }
