@@ -24,6 +24,13 @@ test('writes one line of JSON per event', () => {
   expect(JSON.parse(lines[1]!)).toMatchObject({ level: 'warn', event: 'full' })
 })
 
+test('takes the time from the real clock, adds no fields, and does not treat the text as a format', () => {
+  vi.spyOn(nodeClock, 'wall').mockReturnValue(7)
+  const { logger, lines } = captured()
+  logger.info({ event: 'a' }, '%s is 100%% full')
+  expect(lines).toEqual(['{"level":"info","time":7,"event":"a","text":"%s is 100%% full"}\n'])
+})
+
 test('escapes line breaks in values from clients', () => {
   for (const pretty of [false, true]) {
     const { logger, lines } = captured({ pretty })
@@ -115,7 +122,7 @@ test('writes each error of an aggregate, and causes that form a cycle', () => {
   logger.error({ event: 'failed', error }, 'failed')
   expect(JSON.parse(lines[0]!).error).toMatchObject({
     type: 'AggregateError',
-    message: 'no address: inner',
-    aggregateErrors: ['Error: no IPv4', 'Error: no IPv6'],
+    message: 'no address: inner: no address: ...',
+    aggregateErrors: [{ message: 'no IPv4' }, { message: 'no IPv6' }],
   })
 })

@@ -1,11 +1,9 @@
 /**
- * Writes log lines, either as JSON or as plain text for people. A line has the format of pino, and pino's
- * library converts bigints and cycles. pino itself would add 2 MB to each process
- * (docs/decisions/0005-log-library-on-demand.md).
+ * Writes log lines with pino, either as JSON or as plain text for people. Lines are written synchronously,
+ * without a transport. A broker that logs nothing does not load this file.
  */
-import { configure } from 'safe-stable-stringify'
+import pino, { type Logger as Pino } from 'pino'
 import { list, refuse } from './arguments.ts'
-import { isError } from './built-ins.ts'
 import type { LogFields, Logger, LogLevel } from './logger.ts'
 import { nodeClock } from './node/node-clock.ts'
 
@@ -18,24 +16,38 @@ export interface LoggerOptions {
 
 const LIMIT_MS = 10_000
 const CAUSES_MAX = 1_000
-const RANKS: Record<LogLevel, number> = { trace: 0, debug: 1, info: 2, warn: 3, error: 4, silent: 5 }
-
-/** An error may refer to a socket, and so to much of the process. The depth keeps its line short. */
-const stringify = configure({ deterministic: false, maximumDepth: 8 })
+const LEVELS: LogLevel[] = ['trace', 'debug', 'info', 'warn', 'error', 'silent']
 
 export function createLogger({ level, pretty, write = writeToStdout }: LoggerOptions): Logger {
-  if (!Object.hasOwn(RANKS, level)) refuse('logLevel', level, list(Object.keys(RANKS)))
+  if (!LEVELS.includes(level)) refuse('logLevel', level, list(LEVELS))
   return new JsonLogger(level, pretty ? line => write(prettyLine(line)) : write)
 }
 
 class JsonLogger implements Logger {
-  level: LogLevel
-  readonly #write: (line: string) => void
+  readonly #pino: Pino
   readonly #causes = new Map<string, { at: number; skipped: number }>()
 
   constructor(level: LogLevel, write: (line: string) => void) {
-    this.level = level
-    this.#write = write
+    this.#pino = pino(
+      {
+        level,
+        base: null,
+        messageKey: 'text',
+        // pino's own timestamp would follow the fake clock of a test.
+        timestamp: () => `,"time":${nodeClock.wall()}`,
+        formatters: { level: label => ({ level: label }) },
+        serializers: { error: pino.stdSerializers.err },
+      },
+      { write },
+    )
+  }
+
+  get level(): LogLevel {
+    return this.#pino.level as LogLevel
+  }
+
+  set level(level) {
+    this.#pino.level = level
   }
 
   debug(fields: LogFields, text: string): void {
@@ -67,34 +79,12 @@ class JsonLogger implements Logger {
   }
 
   #log(level: LogLevel, fields: LogFields, text: string): void {
-    if (RANKS[level] < RANKS[this.level]) return
-    this.#write(`${jsonLine(level, fields, text)}\n`)
-  }
-}
-
-function jsonLine(level: LogLevel, fields: LogFields, text: string): string {
-  const time = nodeClock.wall()
-  try {
-    const line: Record<string, unknown> = { level, time, ...fields, text }
-    for (const [name, value] of Object.entries(fields)) if (isError(value)) line[name] = describeError(value)
-    return stringify(line)
-  } catch {
-    // A getter has thrown. Many callers are handling a failure, and expect no other.
-    return JSON.stringify({ level, time, event: fields.event, text })
-  }
-}
-
-/** Returns an error as a plain object. Its message and its stack go on with those of its causes. */
-function describeError(error: Error): object {
-  // A set also ends the walk if causes form a cycle.
-  const chain = new Set([error])
-  for (const { cause } of chain) if (isError(cause)) chain.add(cause)
-  return {
-    ...error,
-    type: error.constructor.name,
-    message: Array.from(chain, one => one.message).join(': '),
-    stack: Array.from(chain, one => one.stack).join('\ncaused by: '),
-    aggregateErrors: (error as Partial<AggregateError>).errors?.map?.(String),
+    try {
+      this.#pino[level](fields, text)
+    } catch {
+      // A getter has thrown. Many callers are handling a failure, and expect no other.
+      this.#pino[level]({ event: fields.event }, text)
+    }
   }
 }
 

@@ -12,6 +12,12 @@ export type LogLevel = 'trace' | 'debug' | 'info' | 'warn' | 'error' | 'silent'
 
 export interface LogFields {
   event: string
+  /** An `Error` in this field is written with its stack and its causes. */
+  error?: unknown
+  // Every line has these keys already, and some log collectors refuse duplicates.
+  level?: never
+  time?: never
+  text?: never
   [field: string]: unknown
 }
 

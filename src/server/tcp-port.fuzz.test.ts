@@ -30,7 +30,7 @@ const FAIR_EVENTS = ['client-dropped', 'mount-refused', 'volume-refused', 'volum
 
 /** Plays an attack from one machine. `check` shows that another machine is served. */
 function play(attack: (ports: ExportPorts, check: () => Promise<void>) => Promise<void>) {
-  const lines: LogFields[] = []
+  const lines: Record<string, unknown>[] = []
   const note = (fields: LogFields, text: string) => void lines.push({ ...fields, text })
   const limited = (_: string, fields: LogFields, text: string) => note(fields, text)
   const logger = { ...silentLogger, warn: note, error: note, limited }

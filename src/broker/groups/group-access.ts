@@ -29,7 +29,7 @@ export function warnOfLevel({ featureLevel: level }: Metadata, logger: Logger): 
   const missing =
     level >= GROUP_LEVELS.consumer ? 'share groups' : 'group.protocol=consumer or streams, or share groups'
   const text = `clients cannot use ${missing}, because the data folder has feature level ${level}. Run: loggerhead cluster upgrade`
-  logger.warn({ event: 'level-too-low', level }, text)
+  logger.warn({ event: 'level-too-low', featureLevel: level }, text)
 }
 
 /** Throws unless the broker offers a protocol, and the client may describe all topics of its heartbeat. */

@@ -47,7 +47,7 @@ export class LogLevels {
       else this.#root = level!
     }
     this.#logger.level = this.#loggerhead ?? this.#root
-    this.#logger.warn({ event: 'log-level', level: this.#logger.level }, 'the log level was changed')
+    this.#logger.warn({ event: 'log-level', logLevel: this.#logger.level }, 'the log level was changed')
   }
 
   /** Returns to the level with which the broker has started. */

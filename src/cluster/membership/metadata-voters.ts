@@ -228,7 +228,7 @@ export class MetadataVoters {
     if (metadata.featureLevel >= FeatureLevel.VOTER_CHANGES)
       return { ...image, wanted: [...present, ...added], previous: present }
     const text = `a broker cannot join, because the cluster has feature level ${metadata.featureLevel}. Run: loggerhead cluster upgrade`
-    logger.limited('feature level', { event: 'level-too-low', level: metadata.featureLevel }, text)
+    logger.limited('feature level', { event: 'level-too-low', featureLevel: metadata.featureLevel }, text)
     return null
   }
 
