@@ -223,7 +223,7 @@ export class MetricRegistry implements Metrics {
 }
 
 /**
- * Loads only the three files of the library that write the text. Its index loads a hundred files, which blocks
+ * Loads only the library's three files that write the text. Its index loads a hundred files, which blocks
  * the event loop for about 80 ms, and takes 14 MB.
  */
 async function loadRegistry(): Promise<typeof Registry> {

@@ -161,6 +161,7 @@ export interface Broker {
   /** Checks the bearer tokens that clients send to a service. */
   readonly logins: Pick<Logins, 'checkToken'>
   readonly tiering: Tiering
+  readonly losses: RecentLosses
   /** Asks this broker and the others for the views that the console shows. */
   readonly insight: Insight
   /** Whether the console may inject faults: in development mode, and in an embedded broker. */
@@ -303,9 +304,14 @@ async function openBroker(start: Start, failed: Promise<Error>, close: () => Pro
   start.stops.push(() => overtaken.close())
   const forClients = config.listeners.length > 0 ? server : undefined
   const health = () =>
-    healthOf({ server: forClients, readiness, overtaken, disk: start.disk, ...context }).concat(
-      ...[tiering, start.certificates, start.extensions].map(part => part?.health() ?? []),
-    )
+    healthOf({
+      server: forClients,
+      readiness,
+      overtaken,
+      disk: start.disk,
+      losses: start.losses,
+      ...context,
+    }).concat(...[tiering, start.certificates, start.extensions].map(part => part?.health() ?? []))
   const insight = new Insight({ context, health, allowsFaults, server, engines, housekeeping })
   context.health = () => reasonsOf(health())
   context.problemsOf = nodeId => insight.problemsOf(nodeId)
@@ -318,6 +324,7 @@ async function openBroker(start: Start, failed: Promise<Error>, close: () => Pro
     registry: metrics,
     logins: open.logins,
     tiering,
+    losses: start.losses,
     allowsFaults,
     insight,
     metrics: () => metrics.text(),
@@ -550,7 +557,6 @@ function contextOf(
     serviceMemory: clientMemory(1 / 2),
     throttle: openThrottle(start, cluster.metadata.clientQuotas, () => housekeeping.space.throttleMs),
     subscriptions: start.extensions?.subscriptions,
-    losses: start.losses,
     health: () => [],
     problemsOf: async nodeId => ({ nodeId, warnings: [], full: [], twins: [] }),
     remote: undefined,

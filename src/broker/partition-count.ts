@@ -1,6 +1,7 @@
 /** Limits the number of partitions in one request. */
+
 import { LimitError } from '../protocol/errors.ts'
-import type { BrokerContext } from './context.ts'
+import type { BrokerCore } from './requests/request-context.ts'
 import type { SettingsReader } from './settings/broker-settings.ts'
 
 /**
@@ -24,7 +25,7 @@ const KAFKA_NEW_PARTITIONS_MAX = 10_000
  */
 export function checkNewPartitions(
   counts: readonly number[],
-  { config, cluster }: BrokerContext,
+  { config, cluster }: BrokerCore,
 ): LimitError | undefined {
   const perBroker = config.value('loggerhead.partitions.max')
   const max = Math.max(KAFKA_NEW_PARTITIONS_MAX, perBroker * Math.max(1, cluster.metadata.brokers.size))

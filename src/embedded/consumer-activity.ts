@@ -7,8 +7,11 @@
  * fetch and the last join of each connection, as long as the connection is open. Where the broker assigns, a
  * member joins in this sense whenever it reports other partitions than before.
  */
-import type { ConsumerObserver, RequestContext, Session } from '../broker/context.ts'
+
+import type { ConsumerObserver } from '../broker/context.ts'
 import type { SessionPartition } from '../broker/fetching/fetch-sessions.ts'
+import type { RequestContext } from '../broker/requests/request-context.ts'
+import type { Session } from '../broker/requests/session.ts'
 
 interface Activity {
   join?: { readonly groupId: string; readonly owned?: string; readonly at: number }

@@ -5,12 +5,14 @@
  * RFC 7617). A client of a service may send a bearer token instead (RFC 6750), or show a certificate. The
  * users are those who log in to Kafka's listeners.
  */
+
 import { HttpError, type HttpRequest } from '../base/http/http.ts'
 import { CERTIFICATE_SUBJECT } from '../base/rpc.ts'
 import type { Broker } from '../broker/broker.ts'
-import { ANONYMOUS, type BrokerContext } from '../broker/context.ts'
+import type { BrokerContext } from '../broker/context.ts'
 import { admissionOf, admissionPolicyOf, userOfCertificate } from '../broker/logins/admission.ts'
 import type { Account } from '../broker/logins/users.ts'
+import { ANONYMOUS } from '../broker/requests/session.ts'
 import { CLUSTER_NAME, Operation, ResourceType } from '../security/acl.ts'
 import { sourceOfUser, unstoredUserId } from '../security/credentials.ts'
 import { TooManyLoginsError } from '../security/login-throttle.ts'

@@ -156,7 +156,7 @@ function addressesOf(services: readonly HostedService[]): ServedBroker['ports'] 
 
 function accessTo(
   services: HostedService[],
-  { context }: Broker,
+  { losses }: Broker,
 ): Pick<ServedBroker, 'service' | 'blobLogs' | 'resetServices'> {
   const find = (name: string) => services.find(({ definition }) => definition.name === name)!
   return {
@@ -164,7 +164,7 @@ function accessTo(
     blobLogs: name => find(name).blobLogs(),
     async resetServices() {
       await Promise.all(services.map(service => service.reset()))
-      context.losses.clear()
+      losses.clear()
     },
   }
 }

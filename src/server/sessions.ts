@@ -7,9 +7,11 @@
  *
  * Invariant: a token counts only where its password would count now.
  */
+
 import { HttpError } from '../base/http/http.ts'
-import { ANONYMOUS, type BrokerContext } from '../broker/context.ts'
+import type { BrokerContext } from '../broker/context.ts'
 import { admissionOf } from '../broker/logins/admission.ts'
+import { ANONYMOUS } from '../broker/requests/session.ts'
 import type { Principal } from '../security/authorizer.ts'
 import { readLogin } from '../security/signed-login.ts'
 import { json } from '../services/router.ts'

@@ -2,10 +2,11 @@
  * Sends the responses of one connection. Counts the memory that the responses occupy until they are sent, and
  * the bytes that the client has not read yet.
  */
+
 import type { BufferRef } from '../../base/buffer-pool.ts'
 import type { Connection } from '../../base/network.ts'
-import type { Held } from '../context.ts'
 import type { LimitHits } from '../requests/limit-hits.ts'
+import type { Held } from '../requests/request-context.ts'
 import type { ConnectionLimits } from './connection-limits.ts'
 import { type ResponseMemory, SHARE_BYTES } from './response-memory.ts'
 

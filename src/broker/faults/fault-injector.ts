@@ -12,6 +12,7 @@
  * Requests of one connection are always handled in order, even if one of them is delayed, because producers
  * rely on the order.
  */
+
 import { isPromise } from '../../base/built-ins.ts'
 import type { Timer } from '../../base/clock.ts'
 import { onAbort } from '../../base/connection-fault.ts'
@@ -21,20 +22,14 @@ import { Fetch } from '../../protocol/messages/fetch.ts'
 import { Produce } from '../../protocol/messages/produce.ts'
 import { ShareFetch } from '../../protocol/messages/share-fetch.ts'
 import type { AnyApi } from '../../protocol/schema.ts'
-import type {
-  AnyBody,
-  AppliedFault,
-  BrokerContext,
-  Call,
-  Interceptor,
-  PendingResponse,
-  Session,
-} from '../context.ts'
+import type { AppliedFault, BrokerContext, Call, Interceptor } from '../context.ts'
 import { handlers } from '../handlers/index.ts'
 import { depthOf } from '../requests/error-depth.ts'
 import { isNamed, putIn, type Refusal, takeOut, writeOver } from '../requests/refusal.ts'
 import { shapeOf } from '../requests/refuse-all.ts'
+import type { AnyBody, PendingResponse } from '../requests/request-context.ts'
 import type { ResponseShape } from '../requests/response-shape.ts'
+import type { Session } from '../requests/session.ts'
 import type { ApiName } from './api-name.ts'
 import { type Effect, type Fault, type FaultOptions, type InternalFaultOptions, LiveFault } from './fault.ts'
 import {

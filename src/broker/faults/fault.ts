@@ -1,11 +1,14 @@
 /** One fault: what it does, which requests it applies to, and how often it has been applied. */
+
 import type { Clock } from '../../base/clock.ts'
 import { ErrorCode, type ErrorName } from '../../protocol/errors.ts'
 import type { AnyApi } from '../../protocol/schema.ts'
-import type { AnyBody, RequestContext, Session } from '../context.ts'
+import type { HandlerContext } from '../context.ts'
 import { errorDepth } from '../requests/error-depth.ts'
 import { isAbout, type Part, type Refusal } from '../requests/refusal.ts'
+import type { AnyBody } from '../requests/request-context.ts'
 import type { ResponseShape } from '../requests/response-shape.ts'
+import type { Session } from '../requests/session.ts'
 import { SERVICE_LISTENER } from '../settings/listeners.ts'
 
 /** Restricts a fault to certain requests. */
@@ -94,7 +97,7 @@ export class LiveFault implements Fault {
    * Returns whether the fault applies to a request, and counts the request if it matches. After the fault has
    * been applied to `times` requests, it is removed.
    */
-  appliesTo(request: AnyBody, { clientId, session }: RequestContext, shape: ResponseShape): boolean {
+  appliesTo(request: AnyBody, { clientId, session }: HandlerContext, shape: ResponseShape): boolean {
     const { clientId: wanted } = this.#options
     if (this.#options.sparesConsole && clientId === 'console' && session.listenerName === SERVICE_LISTENER)
       return false

@@ -4,11 +4,13 @@
  * An error for some partitions must not end the session. So the handler gets the request even if no partition
  * is left, and counts its epoch. A refused partition gets no records, and loses its acknowledgements.
  */
+
 import { ShareAcknowledge } from '../../protocol/messages/share-acknowledge.ts'
 import { ShareFetch } from '../../protocol/messages/share-fetch.ts'
 import type { AnyApi, RequestOf } from '../../protocol/schema.ts'
-import type { AnyBody, Call } from '../context.ts'
+import type { Call } from '../context.ts'
 import { putIn, type Refusal, takeOut } from '../requests/refusal.ts'
+import type { AnyBody } from '../requests/request-context.ts'
 import { OPEN_EPOCH, type ShareSession } from '../sharing/sessions.ts'
 
 type Request = RequestOf<typeof ShareFetch>

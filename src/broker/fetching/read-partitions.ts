@@ -21,15 +21,18 @@ import type { Fetch, FetchPartition, FetchPartitionResult } from '../../protocol
 import { offsetsBetween } from '../../protocol/offset-gaps.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
 import { Operation } from '../../security/acl.ts'
-import { type BrokerContext, memoryOf, type RequestContext } from '../context.ts'
 import { requireTopicIdRight, requireTopicRight } from '../requests/access.ts'
 import { currentLeaderOf } from '../requests/current-leader.ts'
+import { type BrokerCore, memoryOf, type RequestContext } from '../requests/request-context.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 import { SERVICE_LISTENER } from '../settings/listeners.ts'
 import { consumableSlice } from './consumable-slice.ts'
+import type { FetchParts } from './fetch-parts.ts'
 import type { SessionPartition } from './fetch-sessions.ts'
 import { readIsolated } from './read-committed.ts'
 import { findPreferredReplica, isClosestFollower } from './read-replica.ts'
+
+type FetchContext = RequestContext<FetchParts>
 
 type Request = RequestOf<typeof Fetch>
 /** The result for a partition, to which its records are still to be added. */
@@ -72,7 +75,7 @@ export function bytesOf(fetched: readonly Fetched[]): number {
 export async function readPartitions(
   partitions: readonly SessionPartition[],
   request: Request,
-  context: RequestContext,
+  context: FetchContext,
   limit: number,
 ): Promise<{ fetched: Fetched[]; isCut: boolean; filledBytes: number }> {
   const wantedBytes = Math.min(
@@ -160,7 +163,7 @@ function bytesMaxOf({ request }: SessionPartition): number {
   return Math.max(0, request.partitionMaxBytes)
 }
 
-function needsNoFile(wanted: SessionPartition, context: RequestContext): boolean {
+function needsNoFile(wanted: SessionPartition, context: FetchContext): boolean {
   try {
     return findPartition(wanted, context).isInMemory(wanted.request.fetchOffset)
   } catch {
@@ -168,7 +171,7 @@ function needsNoFile(wanted: SessionPartition, context: RequestContext): boolean
   }
 }
 
-function findPartition({ topic, topicId, index }: SessionPartition, context: RequestContext): Partition {
+function findPartition({ topic, topicId, index }: SessionPartition, context: FetchContext): Partition {
   const { partitions } = context.broker.cluster
   if (context.version < 13) {
     requireTopicRight(context, Operation.READ, topic)
@@ -182,7 +185,7 @@ function findPartition({ topic, topicId, index }: SessionPartition, context: Req
 function readOne(
   wanted: SessionPartition,
   { isolationLevel, maxBytes, rackId }: Request,
-  context: RequestContext,
+  context: FetchContext,
   bytesMax: number,
   needsOne: boolean,
 ): Fetched | Promise<Fetched> {
@@ -220,7 +223,7 @@ function readOne(
 }
 
 /** Services get aborted records as from Kafka: their client can skip them, and the console shows them. */
-function sliceFor({ session }: RequestContext, slice: PartitionSlice, offset: number): PartitionSlice {
+function sliceFor({ session }: FetchContext, slice: PartitionSlice, offset: number): PartitionSlice {
   const { aborted } = slice
   if (!aborted?.length || session.listenerName !== SERVICE_LISTENER) return consumableSlice(slice, offset)
   return { ...consumableSlice({ ...slice, aborted: [] }, offset), aborted }
@@ -288,7 +291,7 @@ function resultOfError(
   error: unknown,
   wanted: SessionPartition,
   isFollower: boolean,
-  context: RequestContext,
+  context: FetchContext,
 ): FetchPartitionResult {
   const { errorCode: found } = wireErrorOf(error, context.broker)
   // Only the leader knows the range. After OFFSET_OUT_OF_RANGE, some clients would not ask it, but begin
@@ -304,7 +307,7 @@ function resultOfError(
  * After OFFSET_OUT_OF_RANGE, most consumers go on elsewhere without telling their application. One that is
  * beyond the end is also the only sign that offsets are in use for a second time.
  */
-function warnOutOfRange(wanted: SessionPartition, { broker, session }: RequestContext): void {
+function warnOutOfRange(wanted: SessionPartition, { broker, session }: FetchContext): void {
   const { partitions, metadata } = broker.cluster
   const source =
     partitions.findById(wanted.topicId, wanted.index) ?? partitions.find(wanted.topic, wanted.index)
@@ -335,7 +338,7 @@ function findObstacle(
   partition: Partition,
   { fetchOffset, lastFetchedEpoch }: FetchPartition,
   rackId: string,
-  broker: BrokerContext,
+  broker: BrokerCore,
 ) {
   if (rackId !== '') {
     const preferredReadReplica = findPreferredReplica(partition, fetchOffset, rackId, broker)

@@ -7,12 +7,13 @@
  *
  * A follower serves only consumers of its own rack. All others come to it by mistake, and are told who leads.
  */
+
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
-import type { BrokerContext } from '../context.ts'
+import type { BrokerCore } from '../requests/request-context.ts'
 import { RACK_AWARE_SELECTOR } from '../settings/broker-settings.ts'
 
-type Broker = Pick<BrokerContext, 'cluster' | 'config'>
+type Broker = Pick<BrokerCore, 'cluster' | 'config'>
 
 /**
  * Time after which a request that waits on a follower looks again whether the follower still has its leader.

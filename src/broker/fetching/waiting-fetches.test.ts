@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { append, openOneLog } from '../../../test/support/one-log.ts'
 import { serve } from '../../../test/support/one-partition.ts'
-import type { Session } from '../context.ts'
+import type { Session } from '../requests/session.ts'
 import { waitForAppend } from './waiting-fetches.ts'
 
 async function open() {

@@ -1,7 +1,8 @@
 /** Lets a fetch request wait for new records (long polling). */
+
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
-import type { Session } from '../context.ts'
+import type { Session } from '../requests/session.ts'
 
 /** The time for which the first partition that has arrived from the bucket waits for the others. */
 const LINGER_MS = 50

@@ -1,22 +1,30 @@
 /** The common parts of the handlers of consumer, share and streams groups: rights on topics, and errors. */
+
 import type { Logger } from '../../base/logger.ts'
 import type { Metadata } from '../../cluster/metadata/metadata.ts'
+import type { GroupCoordinator } from '../../coordinator/group-coordinator.ts'
 import type { Viewer } from '../../coordinator/groups/consumer/regex-subscription.ts'
 import type { GroupType } from '../../coordinator/groups/group.ts'
 import type { InternalTopic } from '../../coordinator/groups/streams/topology.ts'
 import { ErrorCode, errorName, KafkaError, shortened } from '../../protocol/errors.ts'
 import { Operation } from '../../security/acl.ts'
 import { ownerOf } from '../../security/authorizer.ts'
-import type { BrokerContext, RequestContext } from '../context.ts'
 import { hasRules, isAllowedOnTopic, isGrantedOnTopic, mayCreateTopic } from '../requests/access.ts'
 import { groupOperations } from '../requests/authorized-operations.ts'
+import type { BrokerCore, RequestContext } from '../requests/request-context.ts'
 import { type WireError, wireErrorOf } from '../requests/wire-error.ts'
 import { GROUP_LEVELS } from '../settings/group-settings.ts'
+import type { TopicCreation } from '../topic-creation.ts'
+
+type GroupRequestContext = RequestContext<{
+  readonly groups: GroupCoordinator
+  readonly topicCreation: TopicCreation
+}>
 
 type Protocol = Exclude<GroupType, 'classic'>
 
 /** Returns whether the broker offers a protocol to clients. */
-export function offersProtocol({ cluster, config }: BrokerContext, protocol: Protocol): boolean {
+export function offersProtocol({ cluster, config }: BrokerCore, protocol: Protocol): boolean {
   // As in Kafka, this setting has no say about share groups.
   const isEnabled =
     protocol === 'share' || config.value('group.coordinator.rebalance.protocols').includes(protocol)
@@ -34,7 +42,7 @@ export function warnOfLevel({ featureLevel: level }: Metadata, logger: Logger): 
 
 /** Throws unless the broker offers a protocol, and the client may describe all topics of its heartbeat. */
 export function requireHeartbeatRights(
-  context: RequestContext,
+  context: GroupRequestContext,
   protocol: Protocol,
   topics: Iterable<string>,
 ) {
@@ -63,7 +71,7 @@ const FATAL: ReadonlySet<number> = new Set([
 export function heartbeatErrorOf(
   error: unknown,
   { groupId, memberEpoch }: { groupId: string; memberEpoch: number },
-  { broker, session, clientId }: RequestContext,
+  { broker, session, clientId }: GroupRequestContext,
 ): WireError {
   const refusal = wireErrorOf(error, broker)
   if (memberEpoch >= 0 && FATAL.has(refusal.errorCode)) {
@@ -85,12 +93,14 @@ export function heartbeatErrorOf(
 }
 
 /** Returns the round trip of a client whose heartbeats time out after one interval, and 0 for any other. */
-export function heartbeatRoundTripOf({ session: { software, roundTripMs = 0 } }: RequestContext): number {
+export function heartbeatRoundTripOf({
+  session: { software, roundTripMs = 0 },
+}: GroupRequestContext): number {
   return /rdkafka/.test(software.name + software.version) ? roundTripMs : 0
 }
 
 /** Returns the rights of a client, in a form that does not keep its connection in memory. */
-export function viewerOf({ broker, session: { user, clientHost, isInternal } }: RequestContext): Viewer {
+export function viewerOf({ broker, session: { user, clientHost, isInternal } }: GroupRequestContext): Viewer {
   const asking = { broker, session: { user, clientHost, isInternal } }
   return {
     name: broker.authorizer ? JSON.stringify(asking.session) : '',
@@ -102,7 +112,7 @@ export function viewerOf({ broker, session: { user, clientHost, isInternal } }: 
 /**
  * Creates the internal topics of a streams group with the rights of a member. Returns why that has failed.
  */
-export async function createInternalTopics(context: RequestContext, topics: readonly InternalTopic[]) {
+export async function createInternalTopics(context: GroupRequestContext, topics: readonly InternalTopic[]) {
   const refused = topics.find(({ name }) => !mayCreateTopic(context, name))
   if (refused) return `The client may not create the topic ${refused.name}.`
   for (const { name, partitions, replicationFactor, topicConfigs } of topics) {
@@ -126,7 +136,7 @@ export async function createInternalTopics(context: RequestContext, topics: read
  * `topics`, returns the error with the fields of `blank` instead.
  */
 export function describedFor<Group extends { errorCode: number; groupId: string }, Blank>(
-  context: RequestContext,
+  context: GroupRequestContext,
   { includeAuthorizedOperations }: { includeAuthorizedOperations: boolean },
   group: Group,
   hidden: { topics(): readonly string[]; readonly blank: Blank },

@@ -3,8 +3,8 @@
 import type { GroupRequestContext } from '../../coordinator/group-coordinator.ts'
 import { Operation, ResourceType } from '../../security/acl.ts'
 import { ownerOf } from '../../security/authorizer.ts'
-import type { RequestContext } from '../context.ts'
 import { isAllowedOnTopic, isGranted, isGrantedOnTopic } from '../requests/access.ts'
+import type { RequestContext } from '../requests/request-context.ts'
 
 export function groupContextOf(context: RequestContext): GroupRequestContext {
   const { version, clientId, session, broker } = context

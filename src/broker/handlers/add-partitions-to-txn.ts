@@ -7,7 +7,7 @@
 import { ErrorCode } from '../../protocol/errors.ts'
 import { AddPartitionsToTxn } from '../../protocol/messages/add-partitions-to-txn.ts'
 import { Operation } from '../../security/acl.ts'
-import type { RequestContext } from '../context.ts'
+import type { HandlerContext } from '../context.ts'
 import { isGrantedOnTopic, requireClusterRight } from '../requests/access.ts'
 import { handler } from '../requests/handler.ts'
 import { budgetOf } from '../requests/metered-request.ts'
@@ -42,12 +42,12 @@ interface Topic {
   readonly partitions: readonly number[]
 }
 
-function mayWrite(topic: string, context: RequestContext): boolean {
+function mayWrite(topic: string, context: HandlerContext): boolean {
   return !context.broker.internalTopics.isInternal(topic) && isGrantedOnTopic(context, Operation.WRITE, topic)
 }
 
 /** Returns the error for a partition that does not exist. */
-function findFault(topic: string, index: number, { broker }: RequestContext): number {
+function findFault(topic: string, index: number, { broker }: HandlerContext): number {
   const isKnown = broker.cluster.metadata.findTopic(topic)?.partitions[index] !== undefined
   return isKnown ? ErrorCode.NONE : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
 }

@@ -5,10 +5,11 @@
  * A change takes effect with the next request, and is kept after a restart. `broker/quotas` enforces the
  * quotas.
  */
+
 import type { QuotaAlteration } from '../../cluster/controller/client-quota-alteration.ts'
 import { type QuotaEntity, quotaEntityKey, sortedEntity } from '../../cluster/metadata/client-quotas.ts'
 import { AlterClientQuotas } from '../../protocol/messages/alter-client-quotas.ts'
-import type { RequestContext } from '../context.ts'
+import type { HandlerContext } from '../context.ts'
 import { handler } from '../requests/handler.ts'
 import { budgetOf } from '../requests/metered-request.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
@@ -38,7 +39,7 @@ export const alterClientQuotas = handler(AlterClientQuotas, {
 async function alter(
   alterations: readonly QuotaAlteration[],
   validateOnly: boolean,
-  { broker }: RequestContext,
+  { broker }: HandlerContext,
 ) {
   try {
     const altered = await broker.cluster.admin.alterClientQuotas(alterations, validateOnly)

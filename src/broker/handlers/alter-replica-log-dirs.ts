@@ -8,7 +8,7 @@
 import { KafkaError } from '../../protocol/errors.ts'
 import { AlterReplicaLogDirs } from '../../protocol/messages/alter-replica-log-dirs.ts'
 import { Operation } from '../../security/acl.ts'
-import type { RequestContext } from '../context.ts'
+import type { HandlerContext } from '../context.ts'
 import { requireClusterRight } from '../requests/access.ts'
 import { handler } from '../requests/handler.ts'
 import { budgetOf } from '../requests/metered-request.ts'
@@ -38,7 +38,7 @@ export const alterReplicaLogDirs = handler(AlterReplicaLogDirs, {
   },
 })
 
-function move(topic: string, index: number, path: string, context: RequestContext): number {
+function move(topic: string, index: number, path: string, context: HandlerContext): number {
   const { broker } = context
   try {
     requireClusterRight(context, Operation.ALTER)

@@ -7,11 +7,11 @@ import {
 import { KafkaError } from '../../protocol/errors.ts'
 import { AlterUserScramCredentials } from '../../protocol/messages/alter-user-scram-credentials.ts'
 import { Operation } from '../../security/acl.ts'
-import type { RequestContext } from '../context.ts'
-import { ANONYMOUS } from '../context.ts'
+import type { HandlerContext } from '../context.ts'
 import { mayAlterCluster, requireClusterRight } from '../requests/access.ts'
 import { handler } from '../requests/handler.ts'
 import { budgetOf } from '../requests/metered-request.ts'
+import { ANONYMOUS } from '../requests/session.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
 export const alterUserScramCredentials = handler(AlterUserScramCredentials, {
@@ -36,7 +36,7 @@ export const alterUserScramCredentials = handler(AlterUserScramCredentials, {
   },
 })
 
-async function alter(request: CredentialAlterations, { broker, session }: RequestContext) {
+async function alter(request: CredentialAlterations, { broker, session }: HandlerContext) {
   const { cluster, random, logger } = broker
   const { revocations = [] } = request
   const revoked = new Set(revocations.map(({ name }) => name))

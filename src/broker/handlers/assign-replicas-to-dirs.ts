@@ -4,9 +4,10 @@
  * Only the brokers of a cluster send this request, when they have moved a partition (KIP-858). ApiVersions
  * does not list it.
  */
+
 import { ErrorCode } from '../../protocol/errors.ts'
 import { AssignReplicasToDirs } from '../../protocol/messages/assign-replicas-to-dirs.ts'
-import type { RequestContext } from '../context.ts'
+import type { HandlerContext } from '../context.ts'
 import { handler } from '../requests/handler.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
@@ -40,7 +41,7 @@ async function assign(
   nodeId: number,
   replica: { readonly topicId: string; readonly partitionIndex: number },
   directoryId: string,
-  { broker }: RequestContext,
+  { broker }: HandlerContext,
 ): Promise<number> {
   try {
     await broker.cluster.admin.assignReplica({ ...replica, nodeId }, directoryId)

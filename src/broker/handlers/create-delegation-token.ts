@@ -2,16 +2,18 @@
  * CreateDelegationToken: creates a token with which others can log in as the client, or as another user. It
  * also creates the access keys of the S3 API; see `security/access-keys`.
  */
+
 import { KafkaError } from '../../protocol/errors.ts'
 import { CreateDelegationToken } from '../../protocol/messages/create-delegation-token.ts'
 import type { Decoded } from '../../protocol/schema.ts'
 import { ACCESS_KEY_TYPE } from '../../security/access-keys.ts'
 import { Operation, ResourceType } from '../../security/acl.ts'
 import { sourceOfUser } from '../../security/credentials.ts'
-import type { RequestContext, Session } from '../context.ts'
+import type { HandlerContext } from '../context.ts'
 import { createAccessKey, mayCreateKey } from '../logins/access-keys.ts'
 import { isAllowed, isGranted } from '../requests/access.ts'
 import { handler } from '../requests/handler.ts'
+import type { Session } from '../requests/session.ts'
 import { isTokenRequestAllowed, principalOf, splitPrincipal, USER_TYPE } from '../requests/token-requests.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
@@ -62,7 +64,7 @@ export const createDelegationToken = handler(CreateDelegationToken, {
   },
 })
 
-function createToken(request: Request, owner: string, context: RequestContext) {
+function createToken(request: Request, owner: string, context: HandlerContext) {
   const { renewers, maxLifetimeMs } = request
   const { user, userId } = context.session
   const requester = principalOf(context.session)
@@ -82,7 +84,7 @@ function isJaasSession({ userId }: Session): boolean {
 }
 
 /** A client that sets the field of the request itself only restricts its own token. */
-function isOwnerJaasUser(request: Request, { broker, session }: RequestContext): boolean {
+function isOwnerJaasUser(request: Request, { broker, session }: HandlerContext): boolean {
   const owner = request.ownerPrincipalName || session.user
   if (owner === session.user) return isJaasSession(session)
   return request.isOwnerJaasUser || broker.users.sourceOf(owner) === 'jaas'

@@ -9,7 +9,7 @@ import {
   type CreatePartitionsTopicResult,
 } from '../../protocol/messages/create-partitions.ts'
 import { ownerOf } from '../../security/authorizer.ts'
-import type { RequestContext } from '../context.ts'
+import type { HandlerContext } from '../context.ts'
 import { checkNewPartitions } from '../partition-count.ts'
 import { handler } from '../requests/handler.ts'
 import { budgetOf } from '../requests/metered-request.ts'
@@ -51,7 +51,7 @@ const STRICT_SINCE = 3
 async function extend(
   topic: CreatePartitionsTopic,
   validateOnly: boolean,
-  context: RequestContext,
+  context: HandlerContext,
   charge: Charge,
 ): Promise<CreatePartitionsTopicResult> {
   try {
@@ -75,6 +75,6 @@ async function extend(
   }
 }
 
-function refuse(name: string, error: unknown, { broker }: RequestContext): CreatePartitionsTopicResult {
+function refuse(name: string, error: unknown, { broker }: HandlerContext): CreatePartitionsTopicResult {
   return { name, ...wireErrorOf(error, broker) }
 }

@@ -18,7 +18,7 @@ import {
 } from '../../protocol/messages/create-topics.ts'
 import { Operation } from '../../security/acl.ts'
 import { ownerOf } from '../../security/authorizer.ts'
-import type { RequestContext } from '../context.ts'
+import type { HandlerContext } from '../context.ts'
 import type { WantedTopic } from '../internal-topics/topic-admin.ts'
 import { checkNewPartitions } from '../partition-count.ts'
 import { isAllowedOnTopic } from '../requests/access.ts'
@@ -99,7 +99,7 @@ function repeatedNames(topics: readonly CreatableTopic[]): Set<string> {
 
 function newPartitionsOf(
   { name, numPartitions, assignments }: CreatableTopic,
-  { broker }: RequestContext,
+  { broker }: HandlerContext,
 ): number {
   if (broker.cluster.metadata.findTopic(name)) return 0
   return assignments.length || (numPartitions === -1 ? broker.config.value('num.partitions') : numPartitions)
@@ -123,7 +123,7 @@ function accepted(
   topic: CreatableTopic,
   { topicId, partitions }: TopicImage,
   defaults: readonly DescribedConfig[],
-  context: RequestContext,
+  context: HandlerContext,
 ): CreatableTopicResult {
   if (!isAllowedOnTopic(context, Operation.DESCRIBE_CONFIGS, topic.name)) {
     const topicConfigErrorCode = ErrorCode.TOPIC_AUTHORIZATION_FAILED

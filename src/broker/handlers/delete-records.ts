@@ -2,8 +2,9 @@
  * DeleteRecords: deletes the records before an offset. The offset −1 means the high watermark. The response
  * contains the new log start offset, and is sent when this offset is durable.
  */
+
 import { DeleteRecords, type DeleteRecordsPartition } from '../../protocol/messages/delete-records.ts'
-import type { RequestContext } from '../context.ts'
+import type { HandlerContext } from '../context.ts'
 import { handler } from '../requests/handler.ts'
 import { budgetOf } from '../requests/metered-request.ts'
 import { mergeRepeatedPartitions } from '../requests/repeated-partitions.ts'
@@ -27,7 +28,7 @@ export const deleteRecords = handler(DeleteRecords, {
 async function deleteBefore(
   topic: string,
   { partitionIndex, offset }: DeleteRecordsPartition,
-  { broker }: RequestContext,
+  { broker }: HandlerContext,
 ) {
   try {
     const partition = broker.cluster.partitions.require(topic, partitionIndex)

@@ -10,7 +10,7 @@ import type { Charge } from '../../cluster/controller/controller.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import { type DeletableTopicResult, DeleteTopics } from '../../protocol/messages/delete-topics.ts'
 import { ZERO_UUID } from '../../protocol/schema.ts'
-import type { RequestContext } from '../context.ts'
+import type { HandlerContext } from '../context.ts'
 import { handler } from '../requests/handler.ts'
 import { budgetOf } from '../requests/metered-request.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
@@ -91,7 +91,7 @@ function sort(
 async function deleteOne(
   { name, topicId }: Wanted,
   isConfirmed: boolean,
-  { broker, session }: RequestContext,
+  { broker, session }: HandlerContext,
   charge: Charge,
 ): Promise<DeletableTopicResult> {
   const { cluster } = broker

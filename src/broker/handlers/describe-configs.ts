@@ -8,7 +8,7 @@ import {
   type DescribeConfigsResult,
 } from '../../protocol/messages/describe-configs.ts'
 import { findTopicNameFault } from '../../storage/log/segment-names.ts'
-import type { BrokerContext, RequestContext } from '../context.ts'
+import type { BrokerContext, HandlerContext } from '../context.ts'
 import { handler } from '../requests/handler.ts'
 import { budgetOf } from '../requests/metered-request.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
@@ -52,7 +52,7 @@ function describe(
   { resourceType, resourceName, configurationKeys }: DescribeConfigsResource,
   includeSynonyms: boolean,
   includeDocumentation: boolean,
-  context: RequestContext,
+  context: HandlerContext,
 ): DescribeConfigsResult {
   try {
     const all = configsOf(resourceType, resourceName, context.broker)

@@ -2,13 +2,14 @@
  * DescribeDelegationToken: returns tokens with their secrets. A client sees those that it owns or can renew,
  * and others only if the access rules allow it.
  */
+
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import { DescribeDelegationToken } from '../../protocol/messages/describe-delegation-token.ts'
 import { ACCESS_KEY_TYPE } from '../../security/access-keys.ts'
 import { Operation, ResourceType } from '../../security/acl.ts'
 import type { DelegationToken } from '../../security/delegation-tokens.ts'
 import { isRenewer } from '../../security/token-terms.ts'
-import type { RequestContext } from '../context.ts'
+import type { HandlerContext } from '../context.ts'
 import { listAccessKeys } from '../logins/access-keys.ts'
 import { isAllowed } from '../requests/access.ts'
 import { handler } from '../requests/handler.ts'
@@ -37,7 +38,7 @@ export const describeDelegationToken = handler(DescribeDelegationToken, {
   },
 })
 
-function maySee(context: RequestContext, tokenId: string, token: DelegationToken): boolean {
+function maySee(context: HandlerContext, tokenId: string, token: DelegationToken): boolean {
   return (
     isRenewer(token, principalOf(context.session)) ||
     isAllowed(context, Operation.DESCRIBE, ResourceType.DELEGATION_TOKEN, tokenId) ||

@@ -12,12 +12,13 @@
  * If the request has the field `keysTimeoutMs`, which only Loggerhead's client sends, the response also says
  * how many different keys the topics have.
  */
+
 import type { Cluster } from '../../cluster/cluster.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { DescribeLogDirs } from '../../protocol/messages/describe-log-dirs.ts'
 import type { RequestOf, ResponseOf } from '../../protocol/schema.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
-import type { RequestContext } from '../context.ts'
+import type { HandlerContext } from '../context.ts'
 import { handler } from '../requests/handler.ts'
 
 export const describeLogDirs = handler(DescribeLogDirs, {
@@ -100,7 +101,7 @@ function replicasOf(cluster: Cluster, isWanted: (topic: string, partition: numbe
 function describe(
   directory: LogDirectory,
   replicas: Replicas,
-  { space, cluster }: RequestContext['broker'],
+  { space, cluster }: HandlerContext['broker'],
 ): Result {
   const { root: logDir, isOffline } = directory
   if (isOffline) return { errorCode: ErrorCode.KAFKA_STORAGE_ERROR, logDir, topics: [] }
@@ -120,8 +121,8 @@ function describe(
 async function withKeys(
   results: readonly Result[],
   timeoutMs: number,
-  { clock, cluster, keys, internalTopics }: RequestContext['broker'],
-  session: RequestContext['session'],
+  { clock, cluster, keys, internalTopics }: HandlerContext['broker'],
+  session: HandlerContext['session'],
 ): Promise<{ results: Result[] }> {
   const timeout = Promise.withResolvers<void>()
   const timer = clock.after(Math.min(timeoutMs, COUNTING_MS_MAX), timeout.resolve, 'count-keys')

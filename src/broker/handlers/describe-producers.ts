@@ -7,7 +7,7 @@ import { KafkaError } from '../../protocol/errors.ts'
 import { DescribeProducers } from '../../protocol/messages/describe-producers.ts'
 import type { ResponseOf } from '../../protocol/schema.ts'
 import { findTopicNameFault } from '../../storage/log/segment-names.ts'
-import type { RequestContext } from '../context.ts'
+import type { HandlerContext } from '../context.ts'
 import { handler } from '../requests/handler.ts'
 import { budgetOf } from '../requests/metered-request.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
@@ -27,7 +27,7 @@ export const describeProducers = handler(DescribeProducers, {
 
 type PartitionResponse = ResponseOf<typeof DescribeProducers>['topics'][number]['partitions'][number]
 
-function describe(topic: string, partitionIndex: number, { broker }: RequestContext): PartitionResponse {
+function describe(topic: string, partitionIndex: number, { broker }: HandlerContext): PartitionResponse {
   try {
     const fault = findTopicNameFault(topic)
     if (fault) throw new KafkaError('INVALID_TOPIC_EXCEPTION', fault)

@@ -9,7 +9,7 @@ import { KafkaError } from '../../protocol/errors.ts'
 import { DescribeShareGroupOffsets } from '../../protocol/messages/describe-share-group-offsets.ts'
 import { type RequestOf, ZERO_UUID } from '../../protocol/schema.ts'
 import { Operation, ResourceType } from '../../security/acl.ts'
-import type { RequestContext } from '../context.ts'
+import type { HandlerContext } from '../context.ts'
 import { offersProtocol } from '../groups/group-access.ts'
 import { isAllowedOnTopic, isGranted, isGrantedOnTopic } from '../requests/access.ts'
 import { handler } from '../requests/handler.ts'
@@ -31,7 +31,7 @@ export const describeShareGroupOffsets = handler(DescribeShareGroupOffsets, {
   },
 })
 
-async function describeGroup({ groupId, topics: named }: Asked, context: RequestContext) {
+async function describeGroup({ groupId, topics: named }: Asked, context: HandlerContext) {
   const { broker } = context
   try {
     broker.cluster.metadata.requireLevel(FeatureLevel.SHARE_GROUPS)
@@ -51,7 +51,7 @@ async function describeGroup({ groupId, topics: named }: Asked, context: Request
 async function describeTopic(
   groupId: string,
   { topicName, partitions: indexes }: NonNullable<Asked['topics']>[number],
-  context: RequestContext,
+  context: HandlerContext,
 ) {
   const { broker } = context
   const isAllowed = isGrantedOnTopic(context, Operation.DESCRIBE, topicName)

@@ -12,7 +12,7 @@ import { DescribeTopicPartitions } from '../../protocol/messages/describe-topic-
 import { type RequestOf, type ResponseOf, ZERO_UUID } from '../../protocol/schema.ts'
 import { Operation } from '../../security/acl.ts'
 import { findTopicNameFault } from '../../storage/log/segment-names.ts'
-import type { RequestContext } from '../context.ts'
+import type { HandlerContext } from '../context.ts'
 import { leadershipOf } from '../partition-leadership.ts'
 import { isAllowedOnTopic, isGrantedOnTopic } from '../requests/access.ts'
 import { topicOperations } from '../requests/authorized-operations.ts'
@@ -67,7 +67,7 @@ type Topic = ResponseOf<typeof DescribeTopicPartitions>['topics'][number]
  * Returns the requested topic names from the cursor on, sorted and without duplicates. Returns undefined if
  * the cursor is invalid.
  */
-function namesFrom({ topics, cursor }: Request, context: RequestContext): Iterable<string> | undefined {
+function namesFrom({ topics, cursor }: Request, context: HandlerContext): Iterable<string> | undefined {
   const first = cursor?.topicName ?? ''
   if (cursor && cursor.partitionIndex < 0) return undefined
   const { cluster, internalTopics } = context.broker
@@ -87,7 +87,7 @@ function refuse({ topics }: Request) {
   return { topics: topics.map(({ name }) => ({ errorCode, name, topicId: ZERO_UUID, partitions: [] })) }
 }
 
-function unknownTopic(name: string, context: RequestContext): Topic {
+function unknownTopic(name: string, context: HandlerContext): Topic {
   const isValid = findTopicNameFault(name) === undefined
   return {
     errorCode: isValid ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : ErrorCode.INVALID_TOPIC_EXCEPTION,
@@ -99,7 +99,7 @@ function unknownTopic(name: string, context: RequestContext): Topic {
   }
 }
 
-function describe(topic: TopicImage, from: number, count: number, context: RequestContext): Topic {
+function describe(topic: TopicImage, from: number, count: number, context: HandlerContext): Topic {
   const { cluster, internalTopics } = context.broker
   const partitions = topic.partitions.slice(from, from + count).map((image, i) => {
     const partitionIndex = from + i

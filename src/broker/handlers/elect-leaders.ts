@@ -24,7 +24,7 @@ import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import { ElectionType, ElectLeaders } from '../../protocol/messages/elect-leaders.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
 import { Operation } from '../../security/acl.ts'
-import type { BrokerContext, RequestContext } from '../context.ts'
+import type { BrokerContext, HandlerContext } from '../context.ts'
 import { isGrantedOnTopic } from '../requests/access.ts'
 import { handler } from '../requests/handler.ts'
 import { budgetOf } from '../requests/metered-request.ts'
@@ -102,7 +102,7 @@ async function findDue(type: number, { cluster, turnBudget }: BrokerContext): Pr
   return topics
 }
 
-async function checkVisibility(context: RequestContext) {
+async function checkVisibility(context: HandlerContext) {
   const { cluster, internalTopics, turnBudget } = context.broker
   for (const { name } of [...cluster.metadata.topics]) {
     if (!internalTopics.find(name) && !isGrantedOnTopic(context, Operation.DESCRIBE, name))

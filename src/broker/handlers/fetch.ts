@@ -23,7 +23,7 @@ import { type Partition, requireIsolationLevel } from '../../cluster/partitions/
 import { KafkaError } from '../../protocol/errors.ts'
 import { Fetch, type FetchPartitionResult, type FetchTopicResult } from '../../protocol/messages/fetch.ts'
 import type { RequestOf, ResponseOf } from '../../protocol/schema.ts'
-import { memoryOf, type RequestContext } from '../context.ts'
+import type { HandlerContext } from '../context.ts'
 import type { FetchPlan } from '../fetching/fetch-sessions.ts'
 import { bytesOf, errorResult, type Fetched, readPartitions } from '../fetching/read-partitions.ts'
 import { awaitCommits, FOLLOWER_WAIT_MS } from '../fetching/read-replica.ts'
@@ -31,6 +31,7 @@ import { waitForAppend } from '../fetching/waiting-fetches.ts'
 import { requireFewPartitions } from '../partition-count.ts'
 import { endpointsOf } from '../requests/current-leader.ts'
 import { handler } from '../requests/handler.ts'
+import { memoryOf } from '../requests/request-context.ts'
 import { flowOf } from '../requests/request-scheduler.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
@@ -67,7 +68,7 @@ export const fetch = handler(Fetch, {
   },
 })
 
-async function fetchAll(plan: FetchPlan, request: Request, context: RequestContext): Promise<Fetched[]> {
+async function fetchAll(plan: FetchPlan, request: Request, context: HandlerContext): Promise<Fetched[]> {
   const { clock, settings } = context.broker
   const { resources } = memoryOf(context)
   const arrivedAt = clock.mono()
@@ -109,7 +110,7 @@ function isUrgent({ result, pending }: Fetched): boolean {
   return (result.errorCode !== 0 && !pending) || result.preferredReadReplica !== undefined
 }
 
-function releaseAll(fetched: readonly Fetched[], context: RequestContext): void {
+function releaseAll(fetched: readonly Fetched[], context: HandlerContext): void {
   for (const { refs } of fetched) for (const ref of refs) ref.release()
   memoryOf(context).responses.add(-bytesOf(fetched))
 }
@@ -123,7 +124,7 @@ function withoutRecords(
   { sessionId, isIncremental }: FetchPlan,
   fetched: readonly Fetched[],
   throttleTimeMs: number,
-  context: RequestContext,
+  context: HandlerContext,
 ): Response {
   const { broker } = context
   releaseAll(fetched, context)
@@ -170,7 +171,7 @@ function answerOf(plan: FetchPlan, fetched: readonly Fetched[]): Response {
 }
 
 /** Adds the addresses of the brokers that lead partitions which the client has fetched here (KIP-951). */
-function withEndpoints(response: Response, context: RequestContext): Response {
+function withEndpoints(response: Response, context: HandlerContext): Response {
   const results = (response.responses ?? []).flatMap(({ partitions }) => partitions)
   const nodeEndpoints = endpointsOf(results, context)
   return nodeEndpoints ? { ...response, nodeEndpoints } : response

@@ -9,7 +9,7 @@ import { coordinatorPartition } from '../../coordinator/group-coordinator.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { type Coordinator, FindCoordinator } from '../../protocol/messages/find-coordinator.ts'
 import { Operation, ResourceType } from '../../security/acl.ts'
-import type { RequestContext } from '../context.ts'
+import type { HandlerContext } from '../context.ts'
 import { offsetsTopic, shareStateTopic, transactionsTopic } from '../internal-topics/broker-topics.ts'
 import { isGranted, requireClusterRight } from '../requests/access.ts'
 import { brokerAddress } from '../requests/broker-addresses.ts'
@@ -38,7 +38,7 @@ export const findCoordinator = handler(FindCoordinator, {
   },
 })
 
-async function find(key: string, keyType: number, context: RequestContext): Promise<Coordinator> {
+async function find(key: string, keyType: number, context: HandlerContext): Promise<Coordinator> {
   const { broker } = context
   try {
     const topic = await requireTopic(key, keyType, context)
@@ -53,7 +53,7 @@ async function find(key: string, keyType: number, context: RequestContext): Prom
 }
 
 /** Returns the topic in which coordinators of a type store their state. */
-async function requireTopic(key: string, keyType: number, context: RequestContext): Promise<TopicImage> {
+async function requireTopic(key: string, keyType: number, context: HandlerContext): Promise<TopicImage> {
   const { internalTopics, cluster } = context.broker
   if (keyType === TRANSACTION) {
     requireTransactionRight(context, Operation.DESCRIBE, key)

@@ -1,7 +1,8 @@
 /** GetTelemetrySubscriptions: tells a client which metrics to send, and how often (KIP-714). */
+
 import { GetTelemetrySubscriptions } from '../../protocol/messages/get-telemetry-subscriptions.ts'
 import { ZERO_UUID } from '../../protocol/schema.ts'
-import type { RequestContext } from '../context.ts'
+import type { HandlerContext } from '../context.ts'
 import { handler } from '../requests/handler.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 import type { TelemetryClient } from '../telemetry/telemetry-subscription.ts'
@@ -33,7 +34,7 @@ export const getTelemetrySubscriptions = handler(GetTelemetrySubscriptions, {
 export function telemetryClientOf({
   clientId,
   session,
-}: RequestContext): Omit<TelemetryClient, 'client_instance_id'> {
+}: HandlerContext): Omit<TelemetryClient, 'client_instance_id'> {
   const { software, clientHost, clientPort } = session
   return {
     client_id: clientId ?? '',

@@ -11,7 +11,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { InitProducerId } from '../../protocol/messages/init-producer-id.ts'
 import { Operation, ResourceType } from '../../security/acl.ts'
 import { ownerOf } from '../../security/authorizer.ts'
-import type { RequestContext } from '../context.ts'
+import type { HandlerContext } from '../context.ts'
 import { isAllowedOnCluster, isAllowedSomewhere, isGrantedOnCluster } from '../requests/access.ts'
 import { handler } from '../requests/handler.ts'
 import { requireTransactionRight } from '../requests/transaction-access.ts'
@@ -51,7 +51,7 @@ export const initProducerId = handler(InitProducerId, {
   },
 })
 
-function mayWriteSomewhere(context: RequestContext, hasRight = isGrantedOnCluster): boolean {
+function mayWriteSomewhere(context: HandlerContext, hasRight = isGrantedOnCluster): boolean {
   const { IDEMPOTENT_WRITE, WRITE } = Operation
   return isAllowedSomewhere(context, WRITE, ResourceType.TOPIC) || hasRight(context, IDEMPOTENT_WRITE)
 }

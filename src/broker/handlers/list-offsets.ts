@@ -23,7 +23,7 @@ import {
   type ListOffsetsTopic,
 } from '../../protocol/messages/list-offsets.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
-import type { RequestContext } from '../context.ts'
+import type { HandlerContext } from '../context.ts'
 import { requireFewPartitions } from '../partition-count.ts'
 import { handler } from '../requests/handler.ts'
 import { budgetOf } from '../requests/metered-request.ts'
@@ -67,7 +67,7 @@ async function answer(
   query: ListOffsetsPartition,
   { isolationLevel: isolation, timeoutMs, includeGaps }: RequestOf<typeof ListOffsets>,
   repeated: ReadonlySet<string>,
-  { broker, version }: RequestContext,
+  { broker, version }: HandlerContext,
 ) {
   const { partitionIndex, timestamp } = query
   try {

@@ -22,7 +22,7 @@ import { ZERO_UUID } from '../../protocol/schema.ts'
 import { Operation } from '../../security/acl.ts'
 import { ownerOf } from '../../security/authorizer.ts'
 import { findTopicNameFault } from '../../storage/log/segment-names.ts'
-import type { RequestContext } from '../context.ts'
+import type { HandlerContext } from '../context.ts'
 import {
   isAllowedOnTopic,
   isGrantedOnNamedTopic,
@@ -71,7 +71,7 @@ const TOPICS_PER_STEP = 256
 type Request = RequestOf<typeof Metadata>
 
 /** Returns all topics that the client may see. Its patterns must not match logs that it cannot read. */
-async function findAll({ includeServiceLogs }: Request, context: RequestContext): Promise<TopicImage[]> {
+async function findAll({ includeServiceLogs }: Request, context: HandlerContext): Promise<TopicImage[]> {
   const { cluster, internalTopics } = context.broker
   const visible: TopicImage[] = []
   let count = 0
@@ -84,7 +84,7 @@ async function findAll({ includeServiceLogs }: Request, context: RequestContext)
   return visible
 }
 
-async function findTopics(request: Request, context: RequestContext): Promise<WantedTopic[]> {
+async function findTopics(request: Request, context: HandlerContext): Promise<WantedTopic[]> {
   if (request.topics === null || (context.version === 0 && request.topics.length === 0))
     return findAll(request, context)
   const wanted = request.topics
@@ -110,7 +110,7 @@ const IDS_SINCE = 12
 async function findWanted(
   wanted: MetadataRequestTopic,
   request: Request,
-  context: RequestContext,
+  context: HandlerContext,
 ): Promise<WantedTopic> {
   const { cluster } = context.broker
   if (wanted.name === null || wanted.topicId !== ZERO_UUID) {
@@ -135,11 +135,11 @@ async function findWanted(
   }
 }
 
-function mayCreate({ allowAutoTopicCreation }: Request, { broker }: RequestContext): boolean {
+function mayCreate({ allowAutoTopicCreation }: Request, { broker }: HandlerContext): boolean {
   return allowAutoTopicCreation && broker.config.value('auto.create.topics.enable')
 }
 
-async function createOnUse(name: string, { broker, session }: RequestContext): Promise<TopicImage> {
+async function createOnUse(name: string, { broker, session }: HandlerContext): Promise<TopicImage> {
   const { internalTopics, topicCreation } = broker
   const internal = internalTopics.find(name)
   return internal

@@ -9,7 +9,7 @@ import {
   OffsetForLeaderEpoch,
   type OffsetForLeaderPartition,
 } from '../../protocol/messages/offset-for-leader-epoch.ts'
-import type { RequestContext } from '../context.ts'
+import type { HandlerContext } from '../context.ts'
 import { handler } from '../requests/handler.ts'
 import { budgetOf } from '../requests/metered-request.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
@@ -32,7 +32,7 @@ async function answer(
   topic: string,
   { partition: index, currentLeaderEpoch, leaderEpoch }: OffsetForLeaderPartition,
   replicaId: number,
-  { broker }: RequestContext,
+  { broker }: HandlerContext,
 ): Promise<EpochEndOffset> {
   try {
     if (replicaId >= 0)

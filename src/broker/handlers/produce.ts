@@ -12,6 +12,7 @@
  * From v13, topics are identified by id. ApiVersions lists versions 0 to 2 although they are refused.
  * Otherwise librdkafka would assume that the broker does not support compression (KAFKA-18659).
  */
+
 import { isPromise } from '../../base/built-ins.ts'
 import type { AppendResponse, Partition } from '../../cluster/partitions/partition.ts'
 import { ProduceBudget } from '../../cluster/partitions/produce-budget.ts'
@@ -37,7 +38,7 @@ import {
 } from '../../protocol/record-batch.ts'
 import type { RequestOf, ResponseOf } from '../../protocol/schema.ts'
 import { Operation } from '../../security/acl.ts'
-import type { RequestContext } from '../context.ts'
+import type { HandlerContext } from '../context.ts'
 import { requireTopicIdRight, requireTopicRight } from '../requests/access.ts'
 import { currentLeaderOf, endpointsOf } from '../requests/current-leader.ts'
 import { handler } from '../requests/handler.ts'
@@ -90,7 +91,7 @@ export const produce = handler(Produce, {
   },
 })
 
-function newBudget({ acks }: RequestOf<typeof Produce>, { bytes, session }: RequestContext): ProduceBudget {
+function newBudget({ acks }: RequestOf<typeof Produce>, { bytes, session }: HandlerContext): ProduceBudget {
   // A producer with acks=0 may disconnect as soon as it has sent. Others send again what was not answered.
   return new ProduceBudget(bytes, session, acks === 0)
 }
@@ -122,7 +123,7 @@ function isAscending({ index }: ProducePartition, at: number, all: readonly Prod
 async function produceInSteps(
   request: RequestOf<typeof Produce>,
   topics: readonly ProduceTopic[],
-  context: RequestContext,
+  context: HandlerContext,
 ): Promise<ProduceResponse | null> {
   const { broker, session, ref } = context
   const throttleTimeMs = broker.throttle.produced(context, context.bytes)
@@ -167,7 +168,7 @@ function settled(append: Append): Promise<void> {
 function answerWith(
   responses: ProduceTopicResult[],
   throttleTimeMs: number,
-  context: RequestContext,
+  context: HandlerContext,
 ): ProduceResponse {
   const answer = throttleTimeMs > 0 ? { responses, throttleTimeMs } : { responses }
   if (context.version < LEADERS_SINCE || !responses.some(namesLeader)) return answer
@@ -210,7 +211,7 @@ class Append {
   readonly done: Promise<void> | undefined
   readonly #request: RequestOf<typeof Produce>
   readonly #topic: ProduceTopic
-  readonly #context: RequestContext
+  readonly #context: HandlerContext
   readonly #valueRefusal: string | undefined
   #traffic: TopicTraffic
 
@@ -218,7 +219,7 @@ class Append {
     request: RequestOf<typeof Produce>,
     topic: ProduceTopic,
     { index, records }: ProducePartition,
-    context: RequestContext,
+    context: HandlerContext,
     budget: ProduceBudget | undefined,
   ) {
     this.#request = request
@@ -319,7 +320,7 @@ class Append {
   }
 }
 
-function findPartition(topic: ProduceTopic, index: number, context: RequestContext): Partition {
+function findPartition(topic: ProduceTopic, index: number, context: HandlerContext): Partition {
   const { partitions } = context.broker.cluster
   if (context.version < 13) {
     requireTopicRight(context, Operation.WRITE, topic.name)
@@ -335,7 +336,7 @@ function noteRefusal(
   index: number,
   batch: Buffer,
   error: unknown,
-  context: RequestContext,
+  context: HandlerContext,
 ): void {
   const { metadata, partitions } = context.broker.cluster
   const image = context.version < 13 ? metadata.findTopic(topic.name) : metadata.findTopicById(topic.topicId)
@@ -352,7 +353,7 @@ function requireAcceptable(
   partition: Partition,
   records: Buffer | null,
   acks: number,
-  context: RequestContext,
+  context: HandlerContext,
 ): Buffer {
   if (acks < -1 || acks > 1) throw new KafkaError('INVALID_REQUIRED_ACKS')
   if (records === null || records.length === 0) {
@@ -367,7 +368,7 @@ function requireAcceptable(
  * Throws if the disk is full. But tombstones free the space of a compacted topic, and may take half of the
  * reserve. Until then, this returns the reason for refusing the topic's other records.
  */
-function requireRoom(partition: Partition, { broker }: RequestContext): string | undefined {
+function requireRoom(partition: Partition, { broker }: HandlerContext): string | undefined {
   const refusal = broker.refusesAppends(partition)
   if (!refusal) return undefined
   const { root, settings } = partition.log
@@ -380,7 +381,7 @@ function requireRoom(partition: Partition, { broker }: RequestContext): string |
 const OLD_MS_MIN = 3_600_000
 
 /** Retention goes by the producers' timestamps, so a wrong clock or a backfill can lose records at once. */
-function warnIfOld({ topic, log, rules }: Partition, batch: Buffer, context: RequestContext): void {
+function warnIfOld({ topic, log, rules }: Partition, batch: Buffer, context: HandlerContext): void {
   const { isDeleted, retentionMs } = log.settings
   if (!isDeleted || retentionMs < 0 || rules.stampsAppendTime) return
   const timestampMs = maxTimestampOf(batch, 0)
@@ -401,7 +402,7 @@ function admit(
   partition: Partition,
   records: Buffer,
   transactionalId: string | null,
-  context: RequestContext,
+  context: HandlerContext,
 ): Promise<void> | undefined {
   if (records.length < BATCH_HEADER_BYTES || !isTransactional(records, 0)) return undefined
   if (transactionalId === null) throw new KafkaError('TRANSACTIONAL_ID_AUTHORIZATION_FAILED')

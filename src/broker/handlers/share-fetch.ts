@@ -9,11 +9,12 @@ import { requireValid } from '../../coordinator/groups/heartbeat/request-checks.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ShareFetch } from '../../protocol/messages/share-fetch.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
-import { memoryOf, type RequestContext } from '../context.ts'
+import type { HandlerContext } from '../context.ts'
 import { waitForAppend } from '../fetching/waiting-fetches.ts'
 import { offersProtocol } from '../groups/group-access.ts'
 import { requireFewPartitions } from '../partition-count.ts'
 import { handler } from '../requests/handler.ts'
+import { memoryOf } from '../requests/request-context.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 import {
   acknowledge,
@@ -54,7 +55,7 @@ export const shareFetch = handler(ShareFetch, {
   },
 })
 
-async function serve(request: Request, context: RequestContext) {
+async function serve(request: Request, context: HandlerContext) {
   const { sessions, queues } = context.broker.sharing
   const sender = requireSender(request, context)
   const session = sessionOf(request, sender, context)
@@ -90,7 +91,7 @@ async function serve(request: Request, context: RequestContext) {
 }
 
 /** Opens or finds the session of a request, and brings its partitions up to date. */
-function sessionOf(request: Request, { groupId, memberId }: Sender, context: RequestContext): ShareSession {
+function sessionOf(request: Request, { groupId, memberId }: Sender, context: HandlerContext): ShareSession {
   const { sharing, config } = context.broker
   const { sessions } = sharing
   const { shareSessionEpoch: epoch, shareAcquireMode, maxWaitMs, minBytes, maxBytes, maxRecords } = request

@@ -6,7 +6,7 @@ import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import { GROUP_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { TxnOffsetCommit, type TxnOffsetCommitTopic } from '../../protocol/messages/txn-offset-commit.ts'
 import { Operation, ResourceType } from '../../security/acl.ts'
-import type { RequestContext } from '../context.ts'
+import type { HandlerContext } from '../context.ts'
 import { groupContextOf } from '../groups/group-context.ts'
 import { blobLogOf, isBlobLog, isGranted, isGrantedOnTopic } from '../requests/access.ts'
 import { handler } from '../requests/handler.ts'
@@ -61,7 +61,7 @@ export const txnOffsetCommit = handler(TxnOffsetCommit, {
 
 async function admit(
   request: { groupId: string; transactionalId: string; producerId: number; producerEpoch: number },
-  { broker, version }: RequestContext,
+  { broker, version }: HandlerContext,
 ): Promise<void> {
   const index = broker.groups.coordinatorPartition(request.groupId)
   const partition = broker.cluster.partitions.require(GROUP_TOPIC, index)

@@ -4,12 +4,14 @@
  * The routes decide whether a reader may see rules and other users. Which names it may see depends on each
  * row. That is decided here, and before the filter: otherwise a filter could spell out a hidden name.
  */
+
 import { clipped } from '../../protocol/errors.ts'
 import { Operation, ResourceType } from '../../security/acl.ts'
 import type { Principal } from '../../security/authorizer.ts'
 import type { Attempt, Refusal, Verdict } from '../../security/refusal-log.ts'
-import { ANONYMOUS, type BrokerContext } from '../context.ts'
+import type { BrokerContext } from '../context.ts'
 import { askingOf, isAllowed, isForAdministrators } from '../requests/access.ts'
+import { ANONYMOUS } from '../requests/session.ts'
 import type { Parts } from './view.ts'
 
 const ROWS_MAX = 100

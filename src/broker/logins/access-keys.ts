@@ -6,18 +6,22 @@
  *   cluster stores its password, because only then can an administrator delete it, and its keys with it.
  * - A secret leaves the broker once, in the response that creates its key.
  */
+
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { ACCESS_KEY_TYPE, type AccessKey, secretOfKey } from '../../security/access-keys.ts'
 import { Operation } from '../../security/acl.ts'
-import type { BrokerContext, RequestContext } from '../context.ts'
 import { mayAlterCluster, requireClusterRight } from '../requests/access.ts'
+import type { BrokerCore, RequestContext } from '../requests/request-context.ts'
 import { USER_TYPE } from '../requests/token-requests.ts'
 import { SERVICE_LISTENER } from '../settings/listeners.ts'
 import type { IssuedToken } from '../token-issuer.ts'
 import { admissionPolicyOf } from './admission.ts'
+import type { Users } from './users.ts'
 
-type Caller = Pick<RequestContext, 'broker' | 'session'>
+type BrokerWithUsers = BrokerCore & { readonly users: Users }
+
+type Caller = Pick<RequestContext<BrokerWithUsers>, 'broker' | 'session'>
 
 const KEYS_MAX = 10_000
 /** One user must not take all of them. */
@@ -25,7 +29,7 @@ const USER_KEYS_MAX = 100
 const NAME_LENGTH_MAX = 1_024
 const SETTING = 'delegation.token.secret.key'
 
-export function findAccessKey(broker: BrokerContext, accessKeyId: string) {
+export function findAccessKey(broker: BrokerWithUsers, accessKeyId: string) {
   const key = broker.cluster.metadata.accessKeys.get(accessKeyId)
   if (!key || (key.isJaasUser && !broker.users.hasJaasUser(key.user))) return undefined
   const secret = secretOf(broker, accessKeyId, key)
@@ -114,7 +118,7 @@ function mayUseKeys({ session }: Caller): boolean {
   return !session.login?.isByToken && session.listenerName !== SERVICE_LISTENER
 }
 
-function secretOf(broker: BrokerContext, accessKeyId: string, { seed }: AccessKey): string | undefined {
+function secretOf(broker: BrokerWithUsers, accessKeyId: string, { seed }: AccessKey): string | undefined {
   if (seed) return admissionPolicyOf(broker).isProtected ? undefined : secretOfKey(accessKeyId, seed)
   const master = broker.config.value(SETTING)
   return master ? secretOfKey(accessKeyId, Buffer.from(master)) : undefined

@@ -2,14 +2,15 @@
  * Creates the users in `loggerhead.users` when a cluster starts for the first time. Later starts ignore the
  * setting, so that a deleted user does not return.
  */
+
 import {
   alterCredentials,
   type CredentialAlterations,
 } from '../../cluster/controller/credential-alteration.ts'
 import { AlterUserScramCredentials } from '../../protocol/messages/alter-user-scram-credentials.ts'
 import { ScramMechanism, saltPassword } from '../../security/credentials.ts'
-import type { BrokerContext } from '../context.ts'
 import { askController } from '../requests/forward.ts'
+import type { BrokerCore } from '../requests/request-context.ts'
 import { INTERNAL_PRINCIPAL } from '../requests/sender.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 import type { Config } from '../settings/load.ts'
@@ -20,7 +21,7 @@ export function firstUsersOf(config: Config): readonly User[] {
   return parseUsers(config.value('loggerhead.users') ?? '') ?? []
 }
 
-export async function createFirstUsers(broker: BrokerContext): Promise<void> {
+export async function createFirstUsers(broker: BrokerCore): Promise<void> {
   const { config, cluster, logger } = broker
   const users = firstUsersOf(config)
   if (users.length === 0 || cluster.metadata.credentials.hasBeenUsed) return
@@ -38,7 +39,7 @@ export async function createFirstUsers(broker: BrokerContext): Promise<void> {
 
 /** Sets the passwords of users for one mechanism of SCRAM. */
 export async function setPasswords(
-  broker: BrokerContext,
+  broker: BrokerCore,
   mechanism: number,
   users: readonly User[],
 ): Promise<void> {
@@ -48,7 +49,7 @@ export async function setPasswords(
   await alter(broker, { deletions: [], upsertions: await Promise.all(salted) })
 }
 
-async function alter(broker: BrokerContext, request: CredentialAlterations): Promise<void> {
+async function alter(broker: BrokerCore, request: CredentialAlterations): Promise<void> {
   const { cluster, random } = broker
   if (!cluster.isController) {
     await askController(broker, AlterUserScramCredentials, 0, INTERNAL_PRINCIPAL, null, { ...request })

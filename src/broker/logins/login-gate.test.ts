@@ -9,7 +9,8 @@ import { SaslHandshake } from '../../protocol/messages/sasl-handshake.ts'
 import { LoginThrottle } from '../../security/login-throttle.ts'
 import type { Login } from '../../security/sasl/mechanism.ts'
 import { Plain } from '../../security/sasl/plain.ts'
-import type { Held, Session } from '../context.ts'
+import type { Held } from '../requests/request-context.ts'
+import type { Session } from '../requests/session.ts'
 import { LoginGate } from './login-gate.ts'
 
 const DELAY_MS = 100

@@ -10,6 +10,7 @@
  *
  * Connections to other listeners have no gate.
  */
+
 import type { BufferRef } from '../../base/buffer-pool.ts'
 import { type Clock, pause, type Timer } from '../../base/clock.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -24,9 +25,10 @@ import {
   type LoginStep,
   type SaslMechanism,
 } from '../../security/sasl/mechanism.ts'
-import type { HandshakeResponse, Held, LoginDialog, LoginResponse, Session } from '../context.ts'
 import type { Dispatcher, EncodedResponse, RequestDispatcher } from '../requests/dispatch.ts'
 import type { Handler } from '../requests/handler.ts'
+import type { Held } from '../requests/request-context.ts'
+import type { HandshakeResponse, LoginDialog, LoginResponse, Session } from '../requests/session.ts'
 
 /** The connection that a gate guards. */
 export interface GuardedConnection {

@@ -1,10 +1,11 @@
 /** Contains the common parts of the handlers of CreateAcls, DescribeAcls and DeleteAcls. */
+
 import type { AccessChange } from '../../cluster/metadata/access-records.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { aclText } from '../../security/acl.ts'
 import type { AclFilter } from '../../security/acl-filter.ts'
-import type { RequestContext } from '../context.ts'
 import { requireClusterRight } from './access.ts'
+import type { RequestContext } from './request-context.ts'
 
 /** A filter as requests contain it. */
 interface RequestedFilter {

@@ -8,12 +8,15 @@ import type { StoredConfigs } from '../../cluster/metadata/resource-configs.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { Operation } from '../../security/acl.ts'
 import { ownerOf, type Principal } from '../../security/authorizer.ts'
-import type { RequestContext } from '../context.ts'
-import type { Alteration } from '../settings/alter.ts'
+import type { Users } from '../logins/users.ts'
+import type { Alteration, ConfigAlterations } from '../settings/alter.ts'
 import { DEAD_LETTER_COPIES, DEAD_LETTER_TOPIC } from '../settings/group-settings.ts'
 import { isAllowedOnTopic, isGrantedOnNamedTopic } from './access.ts'
 import { budgetOf } from './metered-request.ts'
+import type { RequestContext } from './request-context.ts'
 import { type WireError, wireErrorOf } from './wire-error.ts'
+
+type AlterationContext = RequestContext<{ readonly alterations: ConfigAlterations; readonly users: Users }>
 
 export interface AlterationResponse extends WireError {
   resourceType: number
@@ -23,7 +26,7 @@ export interface AlterationResponse extends WireError {
 export async function alterEach(
   alterations: readonly Alteration[],
   validateOnly: boolean,
-  context: RequestContext,
+  context: AlterationContext,
 ): Promise<AlterationResponse[]> {
   const counts = new Map<string, number>()
   for (const alteration of alterations) {
@@ -43,7 +46,7 @@ async function answer(
   alteration: Alteration,
   isRepeated: boolean,
   validateOnly: boolean,
-  context: RequestContext,
+  context: AlterationContext,
 ): Promise<AlterationResponse> {
   const { resourceType, resourceName } = alteration
   try {
@@ -74,7 +77,7 @@ function deadLetterUserOf(
   { operations }: Alteration,
   present: StoredConfigs,
   wanted: ReadonlyMap<string, string>,
-  context: RequestContext,
+  context: AlterationContext,
 ): Principal | undefined {
   const { user, userId, clientHost: host } = context.session
   const caller = { user, host, userId: userId ?? context.broker.users.idOf(user) }

@@ -2,13 +2,14 @@
  * Lists the requests of Kafka that can delete data, or make consumers skip it, and tells the audit log what
  * each has done. The broker that carries a request out reports it, which for most is the controller.
  */
+
 import { ConfigResource } from '../../cluster/metadata/metadata.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type * as apis from '../../protocol/messages/index.ts'
 import type { AnyApi, RequestOf, ResponseOf } from '../../protocol/schema.ts'
 import type { AuditEntry } from '../../security/audit-log.ts'
-import type { AnyBody, RequestContext } from '../context.ts'
 import { isSecret } from '../settings/load.ts'
+import type { AnyBody, RequestContext } from './request-context.ts'
 
 type Effect = Omit<AuditEntry, 'action'>
 type Describe<Of> = Of extends AnyApi ? (request: RequestOf<Of>, response: ResponseOf<Of>) => Effect[] : never

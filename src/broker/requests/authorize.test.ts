@@ -3,8 +3,8 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { CreateTopics } from '../../protocol/messages/create-topics.ts'
 import { JoinGroup } from '../../protocol/messages/join-group.ts'
 import { Operation } from '../../security/acl.ts'
-import type { AnyBody, RequestContext } from '../context.ts'
 import { authorize } from './authorize.ts'
+import type { AnyBody, RequestContext } from './request-context.ts'
 
 test('a member that loses its right while it waits for the others learns nothing of them', async () => {
   let operations = 1 << Operation.READ

@@ -4,16 +4,17 @@
  * If a request names several topics or groups, only those without the right are refused. The error is in the
  * same place of the response where Apache Kafka has it.
  */
+
 import { ConfigResource } from '../../cluster/metadata/metadata.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { CreatableTopic } from '../../protocol/messages/create-topics.ts'
 import type { AnyApi } from '../../protocol/schema.ts'
 import { CLUSTER_NAME, Operation, ResourceType } from '../../security/acl.ts'
-import type { AnyBody, PendingResponse, RequestContext } from '../context.ts'
 import { isSourceSetting } from '../settings/tiering/source-settings.ts'
 import { isGranted, isGrantedOnCluster, mayCreateTopic } from './access.ts'
 import { putIn } from './refusal.ts'
 import { refuseAll, shapeOf } from './refuse-all.ts'
+import type { AnyBody, PendingResponse, RequestContext } from './request-context.ts'
 import { topicOf } from './response-shape.ts'
 import { type Right, rightOf } from './rights.ts'
 

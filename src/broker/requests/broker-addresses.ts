@@ -1,6 +1,7 @@
 /** Finds the addresses of the brokers that a client can connect to. */
+
 import type { BrokerImage } from '../../cluster/metadata/metadata-records.ts'
-import type { RequestContext } from '../context.ts'
+import type { RequestContext } from './request-context.ts'
 
 export interface BrokerAddress {
   readonly nodeId: number

@@ -2,10 +2,11 @@
  * Tells clients in an error response who leads a partition now, so that they need no Metadata request to find
  * out (KIP-951).
  */
+
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ZERO_UUID } from '../../protocol/schema.ts'
-import type { RequestContext } from '../context.ts'
 import { brokerAddresses } from './broker-addresses.ts'
+import type { RequestContext } from './request-context.ts'
 
 export interface CurrentLeader {
   readonly leaderId: number

@@ -6,6 +6,7 @@
  * unsupported version of ApiVersions, it gets UNSUPPORTED_VERSION in the format of version 0. So a newer
  * client learns which versions the broker supports.
  */
+
 import type { BufferRef } from '../../base/buffer-pool.ts'
 import { Histogram, SECONDS_BOUNDS } from '../../base/metrics.ts'
 import { decodeLeading } from '../../protocol/codec.ts'
@@ -13,9 +14,11 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { encodeResponse, readRequestHeader } from '../../protocol/header.ts'
 import { type ApiVersion, ApiVersions } from '../../protocol/messages/api-versions.ts'
 import { type DecodeLimits, Reader } from '../../protocol/reader.ts'
-import type { AnyBody, BrokerContext, Held, Session } from '../context.ts'
+import type { BrokerContext } from '../context.ts'
 import type { Handler } from './handler.ts'
 import { refuseAll } from './refuse-all.ts'
+import type { AnyBody, Held } from './request-context.ts'
+import type { Session } from './session.ts'
 import type { WireError } from './wire-error.ts'
 
 /** An error that closes the connection, because the request's API or version is not supported. */

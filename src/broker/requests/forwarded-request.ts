@@ -3,11 +3,12 @@
 import { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import { NO_CLIENT, type PeerClient } from '../../cluster/links/peers.ts'
 import { KafkaError } from '../../protocol/errors.ts'
-import type { BrokerContext, ClientSoftware, Held, Session } from '../context.ts'
 import type { EncodedResponse } from './dispatch.ts'
 import { ForwardedLoad } from './forwarded-load.ts'
+import type { BrokerCore, Held } from './request-context.ts'
 import { flowOf } from './request-scheduler.ts'
 import { decodeSender } from './sender.ts'
+import type { ClientSoftware, Session } from './session.ts'
 
 const SIZE_BYTES = 4
 const nothing = () => {}
@@ -23,7 +24,7 @@ interface RequestDispatcher {
 
 /** Begins to serve the requests of Kafka's protocol that come from other brokers. */
 export function serveOtherBrokers(
-  { cluster, clock, resources }: BrokerContext,
+  { cluster, clock, resources }: BrokerCore,
   dispatcher: RequestDispatcher,
 ): void {
   const load = new ForwardedLoad(clock)

@@ -10,13 +10,7 @@ import { encodeResponse } from '../../protocol/header.ts'
 import { RESPONSE_LIMITS, Reader } from '../../protocol/reader.ts'
 import type { AnyApi, AnyField, Api, Decoded, Encodable, Fields } from '../../protocol/schema.ts'
 import { Writer } from '../../protocol/writer.ts'
-import {
-  type AnyBody,
-  type BrokerContext,
-  memoryOf,
-  type PendingResponse,
-  type RequestContext,
-} from '../context.ts'
+import type { BrokerContext, HandlerContext } from '../context.ts'
 import { hasRules } from './access.ts'
 import { audit, isAudited } from './audited-requests.ts'
 import { authorize } from './authorize.ts'
@@ -24,6 +18,7 @@ import { forward, serveConfirmed } from './forward.ts'
 import { budgetOf, MeteredRequest } from './metered-request.ts'
 import { measureStrings } from './oversized-strings.ts'
 import { refuseAll, shapeOf } from './refuse-all.ts'
+import { type AnyBody, memoryOf, type PendingResponse } from './request-context.ts'
 import { ENTRY_BYTES } from './request-resources.ts'
 import { findFailed, topicOf } from './response-shape.ts'
 import { ALWAYS_CHECKED, type ApiWithRight, rightOf } from './rights.ts'
@@ -60,7 +55,7 @@ export interface Handler {
   /** Whether a request may wait for other clients, as long as its own client chooses. */
   readonly waits: boolean
   /** Decodes a request, serves it, and encodes the response. Returns null if the client expects none. */
-  serve(reader: Reader, context: RequestContext): Buffer[] | null | Promise<Buffer[] | null>
+  serve(reader: Reader, context: HandlerContext): Buffer[] | null | Promise<Buffer[] | null>
 }
 
 type Served<Response extends Fields> = Encodable<Response> | null | Promise<Encodable<Response> | null>
@@ -81,14 +76,14 @@ interface HandlerParts<Request extends Fields, Response extends Fields> {
    */
   kind?: 'query' | 'poll' | 'dialog'
   /** Returns the number of entries that a request has without naming them, such as those of its session. */
-  impliedEntries?(request: Decoded<Request>, context: RequestContext): number
+  impliedEntries?(request: Decoded<Request>, context: HandlerContext): number
   /** Whether the response has an `EncodedArray`. An interceptor gets it decoded. */
   encodesParts?: boolean
   /** Whether only the controller can serve this API, or a request. Other brokers pass such requests on. */
-  isForController?: boolean | ((request: Decoded<Request>, context: RequestContext) => boolean)
+  isForController?: boolean | ((request: Decoded<Request>, context: HandlerContext) => boolean)
   /** Checks what the controller cannot. If it rejects, the whole request is refused. */
-  beforeForward?(request: Decoded<Request>, context: RequestContext): Promise<void>
-  handle(request: Decoded<Request>, context: RequestContext): Served<Response>
+  beforeForward?(request: Decoded<Request>, context: HandlerContext): Promise<void>
+  handle(request: Decoded<Request>, context: HandlerContext): Served<Response>
 }
 
 /**
@@ -145,7 +140,7 @@ function serveMetered<Request extends Fields, Response extends Fields>(
   api: Api<Request, Response>,
   parts: HandlerParts<Request, Response>,
   received: { request: Decoded<Request> | undefined; requestBytes: number; reader: Reader; position: number },
-  context: RequestContext,
+  context: HandlerContext,
 ): Promise<Buffer[] | null> {
   const { reader, position, requestBytes } = received
   const { polling, serving } = memoryOf(context).resources
@@ -170,7 +165,7 @@ function serveDecoded<Request extends Fields, Response extends Fields>(
   api: Api<Request, Response>,
   parts: HandlerParts<Request, Response>,
   request: Decoded<Request>,
-  context: RequestContext,
+  context: HandlerContext,
 ): Buffer[] | null | Promise<Buffer[] | null> {
   if (context.broker.throttle.countsTime) return serveTimed(api, parts, request, context)
   const answer = answerTo(api, parts, request, context)
@@ -183,7 +178,7 @@ function serveDecoded<Request extends Fields, Response extends Fields>(
 async function respondAfterPause<Request extends Fields, Response extends Fields>(
   api: Api<Request, Response>,
   answer: Served<Response>,
-  context: RequestContext,
+  context: HandlerContext,
   isQuery: boolean,
 ): Promise<Buffer[] | null> {
   const response = await answer
@@ -196,7 +191,7 @@ async function respondAfterPause<Request extends Fields, Response extends Fields
 /**
  * Answers a whole request with an error. Throws, and so closes the connection, if the client would miss it.
  */
-function refuse(api: AnyApi, request: AnyBody, context: RequestContext, error: KafkaError): Buffer[] {
+function refuse(api: AnyApi, request: AnyBody, context: HandlerContext, error: KafkaError): Buffer[] {
   const writer = new Writer(true)
   const response = respond(
     api,
@@ -221,7 +216,7 @@ function answerTo<Request extends Fields, Response extends Fields>(
   api: Api<Request, Response>,
   parts: HandlerParts<Request, Response>,
   request: Decoded<Request>,
-  context: RequestContext,
+  context: HandlerContext,
 ): Served<Response> {
   const { interceptor } = context.broker
   if (interceptor === undefined) return serveHere(api, parts, request, context)
@@ -240,7 +235,7 @@ function serveHere<Request extends Fields, Response extends Fields>(
   api: Api<Request, Response>,
   parts: HandlerParts<Request, Response>,
   request: Decoded<Request>,
-  context: RequestContext,
+  context: HandlerContext,
 ): Served<Response> {
   if (!hasRules(context.broker) && !ALWAYS_CHECKED.has(api.name))
     return serveAllowed(api, parts, request, context)
@@ -254,7 +249,7 @@ function serveAllowed<Request extends Fields, Response extends Fields>(
   api: Api<Request, Response>,
   parts: HandlerParts<Request, Response>,
   request: Decoded<Request>,
-  context: RequestContext,
+  context: HandlerContext,
 ): Served<Response> {
   const { cluster } = context.broker
   const { isForController = false } = parts
@@ -277,7 +272,7 @@ function serveTimed<Request extends Fields, Response extends Fields>(
   api: Api<Request, Response>,
   parts: HandlerParts<Request, Response>,
   request: Decoded<Request>,
-  context: RequestContext,
+  context: HandlerContext,
 ): Buffer[] | null | Promise<Buffer[] | null> {
   const { broker } = context
   const begun = broker.clock.mono()
@@ -304,7 +299,7 @@ function withThrottleTime<R extends { throttleTimeMs?: unknown }>(response: R, t
 function respond<Request extends Fields, Response extends Fields>(
   api: Api<Request, Response>,
   response: Encodable<Response>,
-  context: RequestContext,
+  context: HandlerContext,
   writer = new Writer(true),
 ): Buffer[] {
   const parts = encodeResponse(api, context.version, context.correlationId, response, writer)
@@ -315,7 +310,7 @@ function respond<Request extends Fields, Response extends Fields>(
   return parts
 }
 
-function failedTopicOf(api: AnyApi, response: AnyBody, code: number, { broker, version }: RequestContext) {
+function failedTopicOf(api: AnyApi, response: AnyBody, code: number, { broker, version }: HandlerContext) {
   const { levels } = shapeOf(api, version)
   const failed = levels[0]?.subject === 'topic' ? findFailed(response, levels, code) : undefined
   return failed && topicOf(failed, id => broker.cluster.metadata.findTopicById(id)?.name)

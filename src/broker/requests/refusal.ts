@@ -7,8 +7,9 @@
  * the entries, as in a Metadata request for all topics, the request is handled completely. The errors then
  * replace results in the response (`writeOver`).
  */
+
 import type { AnyField, Fields } from '../../protocol/schema.ts'
-import type { AnyBody } from '../context.ts'
+import type { AnyBody } from './request-context.ts'
 import { type Level, MESSAGE_FIELD, partitionOf, type ResponseShape, topicOf } from './response-shape.ts'
 
 /** An error to report in a response. */

@@ -1,9 +1,10 @@
 /** Builds responses in which every part of a request has the same error. */
+
 import { errorName } from '../../protocol/errors.ts'
 import type { AnyApi } from '../../protocol/schema.ts'
-import type { AnyBody } from '../context.ts'
 import { errorDepth } from './error-depth.ts'
 import { isNamed, refuseByPosition, takeOut } from './refusal.ts'
+import type { AnyBody } from './request-context.ts'
 import { type ResponseShape, responseShape } from './response-shape.ts'
 
 /** The lists of requests whose entries have no names. The response has their results in the same order. */

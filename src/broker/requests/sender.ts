@@ -7,9 +7,10 @@
  * Between brokers, an empty listener name means the internal principal. Older builds write it so. The
  * two functions of this file are the only ones that know it.
  */
+
 import { assert } from '../../base/assert.ts'
 import type { PeerClient } from '../../cluster/links/peers.ts'
-import { ANONYMOUS, type Session } from '../context.ts'
+import { ANONYMOUS, type Session } from './session.ts'
 
 export type Sender = Pick<
   Session,

@@ -1,7 +1,9 @@
 /** Has the rules that all requests about delegation tokens share. */
+
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
-import { ANONYMOUS, type BrokerContext, type Session } from '../context.ts'
 import { SERVICE_LISTENER } from '../settings/listeners.ts'
+import type { BrokerCore } from './request-context.ts'
+import { ANONYMOUS, type Session } from './session.ts'
 import { wireErrorOf } from './wire-error.ts'
 
 /** The only type of principals. */
@@ -33,7 +35,7 @@ export function isTokenRequestAllowed({
 
 /** Changes the expiry of a token, and returns the response with the new one. */
 export async function changeExpiry(
-  { broker, session }: { broker: BrokerContext; session: Session },
+  { broker, session }: { broker: BrokerCore; session: Session },
   change: () => Promise<number>,
 ): Promise<{ errorCode: number; expiryTimestampMs: number }> {
   try {

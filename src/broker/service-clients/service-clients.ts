@@ -9,6 +9,7 @@
  * - A client finds brokers by their ids. Listeners and advertised addresses do not matter.
  * - Nothing here refers to a client. Only its open tunnels keep it alive.
  */
+
 import type { Network } from '../../base/network.ts'
 import { ConnectionError } from '../../client/connection-error.ts'
 import { KafkaClient } from '../../client/kafka-client.ts'
@@ -19,8 +20,9 @@ import { Inflater } from '../../protocol/inflater.ts'
 import { Reader } from '../../protocol/reader.ts'
 import type { Principal } from '../../security/authorizer.ts'
 import type { Server } from '../connections/server.ts'
-import type { BrokerContext, Session } from '../context.ts'
+import type { BrokerContext } from '../context.ts'
 import { decodeSender } from '../requests/sender.ts'
+import type { Session } from '../requests/session.ts'
 import { inflateLimitsOf } from '../settings/inflate-limits.ts'
 import { SERVICE_LISTENER } from '../settings/listeners.ts'
 import { addressOf, Tunnels } from './tunnels.ts'

@@ -1,4 +1,5 @@
 /** The parts that ShareFetch and ShareAcknowledge have in common: the session, and the acknowledgements. */
+
 import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import {
@@ -10,11 +11,11 @@ import { requireStorable } from '../../coordinator/groups/heartbeat/record-forma
 import { requireValidMemberId } from '../../coordinator/groups/share/share-requests.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import { Operation, ResourceType } from '../../security/acl.ts'
-import type { RequestContext } from '../context.ts'
 import { isGranted, requireTopicIdRight } from '../requests/access.ts'
 import { currentLeaderOf, endpointsOf } from '../requests/current-leader.ts'
 import { type WireError, wireErrorOf } from '../requests/wire-error.ts'
 import { keyOf } from './sessions.ts'
+import type { ShareContext } from './share-context.ts'
 
 type Batches = readonly AcknowledgementBatch[]
 
@@ -69,7 +70,7 @@ export class PartitionResult implements Place {
 export const NO_ERROR: WireError = { errorCode: ErrorCode.NONE, errorMessage: null }
 
 /** Returns the group and the member of a request. Throws unless the client may read for that group. */
-export function requireSender({ groupId, memberId }: ShareRequest, context: RequestContext): Sender {
+export function requireSender({ groupId, memberId }: ShareRequest, context: ShareContext): Sender {
   context.broker.cluster.metadata.requireLevel(FeatureLevel.SHARE_GROUPS)
   if (!groupId) throw new KafkaError('INVALID_REQUEST', 'The groupId is empty.')
   requireGroupRight(groupId, context)
@@ -78,13 +79,13 @@ export function requireSender({ groupId, memberId }: ShareRequest, context: Requ
   return { groupId, memberId: memberId! }
 }
 
-export function requireGroupRight(groupId: string, context: RequestContext): void {
+export function requireGroupRight(groupId: string, context: ShareContext): void {
   if (context.broker.authorizer && !isGranted(context, Operation.READ, ResourceType.GROUP, groupId))
     throw new KafkaError('GROUP_AUTHORIZATION_FAILED')
 }
 
 /** Returns a partition that the client may read, and that this broker leads. */
-export function requireLed({ topicId, index }: Place, context: RequestContext): Partition {
+export function requireLed({ topicId, index }: Place, context: ShareContext): Partition {
   requireTopicIdRight(context, Operation.READ, topicId)
   const partition = context.broker.cluster.partitions.requireById(topicId, index)
   partition.requireLeader(-1)
@@ -102,7 +103,7 @@ export function hasAcknowledgements({ topics }: ShareRequest): boolean {
 export async function acknowledge(
   request: ShareRequest,
   sender: Sender,
-  context: RequestContext,
+  context: ShareContext,
 ): Promise<Map<string, PartitionResult>> {
   const results = new Map<string, PartitionResult>()
   const entriesOf = new Map<PartitionResult, Batches[]>()
@@ -149,7 +150,7 @@ function acknowledgeIn(
   batches: Batches,
   isRenewAck: boolean,
   { groupId, memberId }: Sender,
-  context: RequestContext,
+  context: ShareContext,
 ): Promise<void> | undefined {
   const acknowledgements = readAcknowledgements(batches, isRenewAck)
   const queue = context.broker.sharing.queues.find(groupId, requireLed(place, context))
@@ -161,7 +162,7 @@ function acknowledgeIn(
 }
 
 /** Groups the results of partitions by topic, and names their new leaders (KIP-951). */
-export function topicsOf(results: Iterable<PartitionResult>, context: RequestContext) {
+export function topicsOf(results: Iterable<PartitionResult>, context: ShareContext) {
   const responses = []
   const moved = []
   for (const [topicId, partitions] of Map.groupBy(results, result => result.topicId)) {

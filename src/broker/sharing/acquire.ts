@@ -21,13 +21,14 @@ import type { Selection } from '../../coordinator/delivery/share-partition.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { ShareFetch } from '../../protocol/messages/share-fetch.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
-import { memoryOf, type RequestContext } from '../context.ts'
 import { readIsolated } from '../fetching/read-committed.ts'
 import { batchesOf, bytesOf } from '../fetching/slice-batches.ts'
+import { memoryOf } from '../requests/request-context.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 import { PartitionResult, type Place, requireGroupRight, requireLed } from './acknowledge.ts'
 import type { Queue } from './queue.ts'
 import { keyOf, type SessionPartition, type ShareSession } from './sessions.ts'
+import type { ShareContext } from './share-context.ts'
 
 /** The acquire mode in which `maxRecords` is exact (KIP-1206). */
 export const RECORD_LIMIT = 1
@@ -47,7 +48,7 @@ export class Acquisition {
   mustDrain = false
   readonly #request: RequestOf<typeof ShareFetch>
   readonly #session: ShareSession
-  readonly #context: RequestContext
+  readonly #context: ShareContext
   readonly #arrivedAt: number
   #recordsLeft: number
   #bytesLeft: number
@@ -63,7 +64,7 @@ export class Acquisition {
   #isHeldBack = false
   #takesSuspect = false
 
-  constructor(request: RequestOf<typeof ShareFetch>, session: ShareSession, context: RequestContext) {
+  constructor(request: RequestOf<typeof ShareFetch>, session: ShareSession, context: ShareContext) {
     const { clock, config, throttle } = context.broker
     this.#request = request
     this.#session = session

@@ -4,9 +4,9 @@ import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { requireStorable } from '../../coordinator/groups/heartbeat/record-format.ts'
 import type { InputOf, ShareMethod } from '../../coordinator/share-coordinator.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
-import type { RequestContext } from '../context.ts'
 import { mergeRepeatedPartitions } from '../requests/repeated-partitions.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
+import type { ShareContext } from './share-context.ts'
 
 interface StateRequest<M extends ShareMethod> {
   readonly groupId: string
@@ -23,7 +23,7 @@ const TURN_PARTITIONS = 100
 export async function serveStates<M extends ShareMethod, Blank extends object>(
   method: M,
   { groupId, topics }: StateRequest<M>,
-  { broker }: RequestContext,
+  { broker }: ShareContext,
   blank: Blank,
 ) {
   const serve = async (topicId: string, input: InputOf<M> & { readonly partition: number }) => {

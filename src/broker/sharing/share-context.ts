@@ -1,0 +1,6 @@
+/** Defines what the requests of share groups need of the broker. */
+import type { FetchParts } from '../fetching/fetch-parts.ts'
+import type { RequestContext } from '../requests/request-context.ts'
+import type { Sharing } from './open-sharing.ts'
+
+export type ShareContext = RequestContext<FetchParts & { readonly sharing: Sharing }>
