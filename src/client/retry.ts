@@ -1,10 +1,10 @@
 /** Retries operations that may soon succeed, until a timeout. */
+import { backoffMs } from '../base/backoff.ts'
 import { type Clock, pause } from '../base/clock.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { ConnectionError } from './connection-error.ts'
 
-const PAUSE_MS_MIN = 50
-const PAUSE_MS_MAX = 1_000
+const BACKOFF = { minMs: 50, maxMs: 1_000 }
 
 /**
  * Errors that Kafka calls retriable, but that usually mean a mistyped name. Retries would only delay the
@@ -38,7 +38,7 @@ export async function retrying<T>(clock: Clock, timeoutMs: number, attempt: () =
 export class Pauses {
   readonly #clock: Clock
   readonly #deadline: number
-  #pauseMs = PAUSE_MS_MIN
+  #retries = 0
 
   constructor(clock: Clock, timeoutMs: number) {
     this.#clock = clock
@@ -50,9 +50,9 @@ export class Pauses {
    * false without waiting.
    */
   async next(): Promise<boolean> {
-    const pauseMs = this.#pauseMs
+    const pauseMs = backoffMs(this.#retries, BACKOFF)
     if (this.#clock.mono() + pauseMs > this.#deadline) return false
-    this.#pauseMs = Math.min(pauseMs * 2, PAUSE_MS_MAX)
+    this.#retries++
     await pause(this.#clock, pauseMs, 'client-pause')
     return true
   }

@@ -4,7 +4,9 @@
  *
  * A wait that times out says what the broker had instead.
  */
+
 import { refuse, requireOptions, requireWhole } from '../base/arguments.ts'
+import { backoffMs } from '../base/backoff.ts'
 import { type Clock, pause } from '../base/clock.ts'
 import type { GroupView } from './groups.ts'
 import type { Encoding, ReadOptions, TopicRecord } from './records.ts'
@@ -131,8 +133,7 @@ export interface Readable {
 type Look<T> = { readonly found: T } | { readonly missing: () => string | Promise<string> }
 
 const TIMEOUT_MS = 4_000
-/** The pause between two looks doubles from 1 ms to this. */
-const PAUSE_MS_MAX = 16
+const POLL_BACKOFF = { minMs: 1, maxMs: 16 }
 /** The time that a consumer gets to find its place if its fetches cannot be told from those of another. */
 const SETTLE_MS = 300
 /** A timeout reads a topic of up to this size again, to say how many records the wait has left out. */
@@ -200,12 +201,12 @@ async function until<T>(
 ): Promise<T> {
   if (typeof timeoutMs !== 'number' || !(timeoutMs >= 0)) refuse('timeoutMs', timeoutMs, 'a number from 0')
   const deadline = clock.mono() + timeoutMs
-  for (let pauseMs = 1; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
+  for (let retries = 0; ; retries++) {
     const isLast = clock.mono() >= deadline
     const result = await look()
     if ('found' in result) return result.found
     if (isLast) throw new TimeoutError(`waited ${timeoutMs} ms for ${wanted}, but ${await result.missing()}`)
-    await pause(clock, pauseMs, 'embedded-wait')
+    await pause(clock, backoffMs(retries, POLL_BACKOFF), 'embedded-wait')
   }
 }
 

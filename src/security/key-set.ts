@@ -5,7 +5,9 @@
  * keys. Anybody can send such a token, so this happens at most once in ten seconds. While the keys cannot be
  * read, the last ones remain in use. Before the first ones are there, no token is accepted.
  */
+
 import type * as Jose from 'jose'
+import { backoffMs } from '../base/backoff.ts'
 import type { Clock, Timer } from '../base/clock.ts'
 import { hasCode } from '../base/disk.ts'
 import type { Logger } from '../base/logger.ts'
@@ -33,13 +35,12 @@ export class KeySet {
   #find: Jose.LocalJWKSet | undefined
   #reading: Promise<void> | undefined
   #readAt = -Infinity
-  #retryMs: number
+  #retries = 0
   #timer: Timer | undefined
   #isClosed = false
 
   constructor(options: KeySetOptions) {
     this.#options = options
-    this.#retryMs = options.retryMs
   }
 
   /** Whether any keys are known. */
@@ -85,13 +86,12 @@ export class KeySet {
     try {
       const { createLocalJWKSet } = await import('jose')
       this.#find = createLocalJWKSet(JSON.parse(await read()))
-      this.#retryMs = retryMs
+      this.#retries = 0
       this.#schedule(refreshMs)
     } catch (error) {
       const text = `the keys for checking tokens cannot be read from ${url}: ${error}`
       logger.limited('token-keys', { event: 'token-keys-not-read', url }, text)
-      this.#schedule(this.#retryMs)
-      this.#retryMs = Math.min(this.#retryMs * 2, retryMsMax)
+      this.#schedule(backoffMs(this.#retries++, { minMs: retryMs, maxMs: retryMsMax }))
     }
   }
 

@@ -9,6 +9,7 @@
  * connection that repeats the password which it has proved. Its first other password for that user ends the
  * exception, because a proxy may carry an attacker's requests over the same connection.
  */
+import { backoffMs } from '../base/backoff.ts'
 import { type Clock, pause } from '../base/clock.ts'
 import { setNewest } from '../base/collections/bounded-map.ts'
 import type { Random } from '../base/random.ts'
@@ -105,7 +106,7 @@ export class PasswordLogins {
     const begin = clock.mono()
     try {
       if (await isPasswordOf(credential, mechanism, password)) return true
-      const ms = Math.min(DELAY_MS_MAX, delayMs() * 2 ** (guess.failed() - 1))
+      const ms = backoffMs(guess.failed() - 1, { minMs: delayMs(), maxMs: DELAY_MS_MAX })
       await pause(clock, Math.max(0, begin + ms - clock.mono()), 'wrong-password')
       return false
     } finally {

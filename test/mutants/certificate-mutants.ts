@@ -26,7 +26,7 @@ export class KeySealer {`,
   {
     breaks: 'certificates that follow each other quickly do not wait longer',
     file: 'src/security/acme/schedule.ts',
-    text: 'retryMs * 2 ** (streak - 1)',
-    instead: 'retryMs',
+    text: 'backoffMs(streak - 1,',
+    instead: 'backoffMs(0,',
   },
 ]

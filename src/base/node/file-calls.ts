@@ -1,7 +1,9 @@
 /**
  * Contains calls of the file system that several files of this folder need, and the handling of their errors.
  */
+
 import { readSync, writeSync } from 'node:fs'
+import { backoffMs } from '../backoff.ts'
 import { type Clock, pause } from '../clock.ts'
 import { NodeClock } from './node-clock.ts'
 
@@ -17,7 +19,7 @@ export const CALL_BYTES_MAX = 2 ** 30
 /** The codes with which Windows refuses a call while another program has the file open. */
 const IN_USE = new Set(['EPERM', 'EBUSY', 'EACCES', 'ENOTEMPTY'])
 const RETRY_MS_MAX = 5_000
-const PAUSE_MS_MAX = 200
+const BACKOFF = { minMs: 5, maxMs: 200 }
 
 /**
  * Returns a function that makes a call which opens, renames or removes a file. On Windows, virus scanners and
@@ -28,13 +30,13 @@ export function retryingOn(platform: NodeJS.Platform, clock: Clock = new NodeClo
   if (platform !== 'win32') return <T>(call: () => Promise<T>) => call()
   return async <T>(call: () => Promise<T>): Promise<T> => {
     const end = clock.mono() + RETRY_MS_MAX
-    for (let pauseMs = 5; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
+    for (let retries = 0; ; retries++) {
       try {
         return await call()
       } catch (error) {
         if (!IN_USE.has((error as NodeJS.ErrnoException).code ?? '') || clock.mono() >= end) throw error
       }
-      await pause(clock, pauseMs, 'file-in-use')
+      await pause(clock, backoffMs(retries, BACKOFF), 'file-in-use')
     }
   }
 }

@@ -3,6 +3,7 @@
  * each failure from the same network, and is short again a minute after the last one. Clients on the same
  * machine always have the shortest time, because others could not use it to guess passwords.
  */
+import { backoffMs } from '../../base/backoff.ts'
 import type { Clock } from '../../base/clock.ts'
 import { setNewest } from '../../base/collections/bounded-map.ts'
 import { isLoopbackIp, networkOf } from '../../base/ip-address.ts'
@@ -14,7 +15,7 @@ const FORGET_MS = 60_000
 const NETWORKS_MAX = 10_000
 
 interface Failures {
-  readonly delayMs: number
+  readonly retries: number
   readonly at: number
 }
 
@@ -38,11 +39,8 @@ export class FailureDelays {
     const now = this.#clock.mono()
     const network = networkOf(client.slice(1))
     const last = this.#failures.get(network)
-    const isRecent = last !== undefined && now - last.at < FORGET_MS
-    const delayMs = isRecent
-      ? Math.min(2 * last.delayMs, Math.max(DELAY_MS_MAX, this.#firstMs))
-      : this.#firstMs
-    setNewest(this.#failures, network, { delayMs, at: now }, NETWORKS_MAX)
-    return delayMs
+    const retries = last && now - last.at < FORGET_MS ? last.retries + 1 : 0
+    setNewest(this.#failures, network, { retries, at: now }, NETWORKS_MAX)
+    return backoffMs(retries, { minMs: this.#firstMs, maxMs: Math.max(DELAY_MS_MAX, this.#firstMs) })
   }
 }

@@ -10,6 +10,7 @@
  * - No record is delivered before the start offset is durable, or while the coordinator cannot be reached.
  * - `saved` resolves only when all earlier changes are durable. A queue that has ended confirms nothing.
  */
+import { backoffMs } from '../../base/backoff.ts'
 import { type Clock, nextTurn } from '../../base/clock.ts'
 import { Digest } from '../../base/digest.ts'
 import type { Logger } from '../../base/logger.ts'
@@ -53,8 +54,7 @@ export interface QueueGroup {
   readonly drain: Drain
 }
 
-const LETTER_RETRY_MS_MIN = 100
-const LETTER_RETRY_MS_MAX = 5_000
+const LETTER_BACKOFF = { minMs: 100, maxMs: 5_000 }
 /** More than any window. Only a state that a client has written by hand has more, in few ranges. */
 const COUNTED_MAX = 30_000
 const STALL_RETRY_MS = 100
@@ -364,23 +364,22 @@ export class Queue implements Sleeper, LetterSource {
   async #sendLetters(core: SharePartition): Promise<void> {
     const { deadLetters } = this.#world
     this.#isSendingLetters = true
-    let delayMs = LETTER_RETRY_MS_MIN
+    let retries = 0
     while (core.ranges.sizes.archiving > 0 && !this.error) {
       try {
         await deadLetters.write(
           this,
           core.ranges.all.filter(({ status }) => status.state === 'archiving'),
         )
-        delayMs = LETTER_RETRY_MS_MIN
+        retries = 0
         this.#haveLettersFailed = false
       } catch (error) {
         if (this.error) return
         this.#haveLettersFailed = true
         const text = `keeps ${core.ranges.sizes.archiving} records whose dead letters cannot be written`
         this.#warn({ event: 'dead-letter-failed' }, `${text}: ${(error as Error).message}`)
-        await this.#rest(delayMs)
+        await this.#rest(backoffMs(retries++, LETTER_BACKOFF))
         await this.verify() // without sessions and writes, nothing else would tell that the group is gone
-        delayMs = Math.min(2 * delayMs, LETTER_RETRY_MS_MAX)
       }
     }
     this.#isSendingLetters = false

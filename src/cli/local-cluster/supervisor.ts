@@ -6,6 +6,7 @@
  * - If a node refuses to start before the cluster was ready, for example because its port is in use, all
  *   nodes are stopped. Trying again would not help, and the user is still there to read the reason.
  */
+import { backoffMs } from '../../base/backoff.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Address } from '../../base/network.ts'
@@ -46,8 +47,7 @@ export interface Refusal {
   readonly exitCode: number
 }
 
-const PAUSE_MIN_MS = 500
-const PAUSE_MAX_MS = 30_000
+const BACKOFF = { minMs: 500, maxMs: 30_000 }
 /** A node that has run for this long is started again after the shortest pause. */
 const STEADY_MS = 60_000
 /** The number of lines that are kept from a node that is starting, in case it refuses to start. */
@@ -133,7 +133,7 @@ export class Supervisor {
 
   async #keepRunning(nodeId: number): Promise<void> {
     const { clock, logger } = this.#options
-    let pauseMs = PAUSE_MIN_MS
+    let restarts = 0
     while (!this.#isStopping) {
       const startedAt = clock.mono()
       const end = await this.#runOnce(nodeId)
@@ -144,11 +144,11 @@ export class Supervisor {
         continue
       }
       this.#states.set(nodeId, 'starting')
-      if (clock.mono() - startedAt > STEADY_MS) pauseMs = PAUSE_MIN_MS
+      if (clock.mono() - startedAt > STEADY_MS) restarts = 0
+      const pauseMs = backoffMs(restarts++, BACKOFF)
       const fields = { event: 'node-ended', node: nodeId, pauseMs }
       logger.warn(fields, `node ${nodeId} has ended (${end}); it starts again in ${pauseMs / 1_000} s`)
       await this.#pause(pauseMs)
-      pauseMs = Math.min(pauseMs * 2, PAUSE_MAX_MS)
     }
   }
 

@@ -5,6 +5,7 @@
  * A member that the coordinator has forgotten or fenced joins again. Its locks do not depend on that: they
  * belong to its sessions with the leaders.
  */
+import { backoffMs } from '../../base/backoff.ts'
 import type { Timer } from '../../base/clock.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { ShareGroupHeartbeat } from '../../protocol/messages/share-group-heartbeat.ts'
@@ -36,7 +37,7 @@ export class ShareMember {
   /** The last assignment, as JSON. */
   #assignment = ''
   #intervalMs = 0
-  #eagerMs = EAGER_MS
+  #eagerBeats = 0
   #timer: Timer | undefined
   #beating: Promise<void> | undefined
   #isLeaving = false
@@ -76,7 +77,8 @@ export class ShareMember {
   #beatLater(): void {
     if (this.#isLeaving) return
     const isWaiting = this.#epoch === JOIN_EPOCH || !this.#assignment.includes('topicId')
-    this.#eagerMs = isWaiting ? Math.min(this.#eagerMs * 1.5, this.#intervalMs) : EAGER_MS
+    this.#eagerBeats = isWaiting ? this.#eagerBeats + 1 : 0
+    const eager = { minMs: EAGER_MS, maxMs: this.#intervalMs, factor: 1.5 }
     const beat = () => {
       this.#beating = this.#beat()
         .catch(error => {
@@ -86,7 +88,7 @@ export class ShareMember {
         .finally(() => this.#beatLater())
     }
     this.#timer = this.#client.clock.after(
-      isWaiting ? this.#eagerMs : this.#intervalMs,
+      isWaiting ? backoffMs(this.#eagerBeats, eager) : this.#intervalMs,
       beat,
       'share-heartbeat',
     )

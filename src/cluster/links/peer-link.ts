@@ -12,6 +12,7 @@
  * A broker may have several addresses, because the settings, the metadata and the broker itself may each name
  * one. The link tries them in turn, beginning with the one that worked last.
  */
+import { backoffMs } from '../../base/backoff.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import { Histogram, SECONDS_BOUNDS } from '../../base/metrics.ts'
 import type { Address, Connection, ConnectionEvents, Network } from '../../base/network.ts'
@@ -69,7 +70,7 @@ export type AddressSource = (typeof SOURCES)[number]
 
 /** Returns the time until the next attempt to reach a broker, after this number of failures. */
 export function redialMs(failures: number): number {
-  return Math.min(REDIAL_MS * 2 ** failures, REDIAL_MS_MAX)
+  return backoffMs(failures, { minMs: REDIAL_MS, maxMs: REDIAL_MS_MAX })
 }
 
 export interface PeerLinkOptions {

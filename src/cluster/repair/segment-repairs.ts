@@ -11,6 +11,7 @@
  *   votes for a replica that lacks them.
  * - If nobody has a good copy, nothing is removed. The attempts go on, at longer intervals.
  */
+import { backoffMs } from '../../base/backoff.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import { Semaphore } from '../../base/semaphore.ts'
@@ -60,10 +61,8 @@ interface Repair {
   nextTransferAt: number
 }
 
-/** The pauses between two attempts, and between two hand-overs, double from this time on. */
-const BACKOFF_MS = 100
-const RETRY_MS_MAX = 5_000
-const TRANSFER_MS_MAX = 60_000
+const REPAIR_BACKOFF = { minMs: 100, maxMs: 5_000 }
+const TRANSFER_BACKOFF = { minMs: 100, maxMs: 60_000 }
 /** Time after which damage that is left is looked at again. The disk may have failed only for a while. */
 const VERIFY_MS = 600_000
 /** The first attempts can fail because brokers are still connecting. Only later failures count. */
@@ -142,7 +141,7 @@ export class SegmentRepairs {
     const nodeId = nodeOf(replica.id)
     const successor = ready.find(id => !damaged.includes(id)) ?? ready.find(id => id > nodeId) ?? ready[0]
     if (successor === undefined) return
-    repair.nextTransferAt = clock.mono() + backoffMs(repair.transfers++, TRANSFER_MS_MAX)
+    repair.nextTransferAt = clock.mono() + backoffMs(repair.transfers++, TRANSFER_BACKOFF)
     quorum.replicas.transfers.ask([{ group, nodeId, term, inSync }], successor)
   }
 
@@ -170,7 +169,7 @@ export class SegmentRepairs {
     if (isDone) {
       this.#repairs.delete(segment)
       log.damagedSegments.delete(segment)
-    } else this.#schedule(repair, backoffMs(repair.attempts++, RETRY_MS_MAX))
+    } else this.#schedule(repair, backoffMs(repair.attempts++, REPAIR_BACKOFF))
     this.#announce()
   }
 
@@ -249,8 +248,4 @@ export class SegmentRepairs {
       return 'No replica that can be reached has a good copy. Nothing is removed, and the broker keeps asking'
     return 'It is repaired when the feature level of the cluster is 6 or higher. Run: loggerhead cluster upgrade'
   }
-}
-
-function backoffMs(count: number, msMax: number): number {
-  return Math.min(BACKOFF_MS * 2 ** count, msMax)
 }

@@ -11,6 +11,7 @@
  * clock of their own, which runs slower while round trips are long. Votes also wait for disks. So a replica
  * gives each term more time if its own disk is slow, or if earlier terms have ended without a leader.
  */
+import { backoffMs } from '../../base/backoff.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
 import type { LogIdentity } from '../../storage/journal/journal-entry.ts'
@@ -191,12 +192,15 @@ export class Campaigns {
     this.#terms.set(replica, { term, count: count + 1 })
     // The only replica need not wait for an election by others, but its own vote must reach the disk.
     if (!isReplicated && count === 0) return 0
-    const backoffMs = count < QUICK_TERMS ? 0 : BACKOFF_MS * 2 ** (count - QUICK_TERMS)
     const diskMs = log.syncMs > SYNC_MS ? SYNCS_PER_ELECTION * log.syncMs : 0
     const stallMs = this.#options.timeoutMs * STALLS
     // A disk may have recovered since it was measured. Terms without a leader show that it has not.
     const diskMsMax = count < QUICK_TERMS ? stallMs : SYNCS_PER_ELECTION * stallMs
-    return Math.max(Math.min(backoffMs, stallMs), Math.min(diskMs, diskMsMax))
+    const range = { minMs: BACKOFF_MS, maxMs: stallMs }
+    return Math.max(
+      count < QUICK_TERMS ? 0 : backoffMs(count - QUICK_TERMS, range),
+      Math.min(diskMs, diskMsMax),
+    )
   }
 
   /** Returns the place of a replica among those whose brokers can be reached, and can serve it. */

@@ -7,6 +7,7 @@
  * - Total retention does not wait for rounds, so it goes on while the store hangs.
  * - After a failure, a partition waits twice as long as before, up to a minute.
  */
+import { backoffMs } from '../../base/backoff.ts'
 import type { Timer } from '../../base/clock.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import { KafkaError } from '../../protocol/errors.ts'
@@ -240,7 +241,8 @@ export class Tiers {
       task.failures = 0
       task.problem = undefined
     } catch (error) {
-      task.retryAt = clock.mono() + Math.min(settings.taskIntervalMs * 2 ** task.failures++, BACK_OFF_MS_MAX)
+      const range = { minMs: settings.taskIntervalMs, maxMs: BACK_OFF_MS_MAX }
+      task.retryAt = clock.mono() + backoffMs(task.failures++, range)
       if (this.#isClosed || isOvertaken(error)) return
       this.counters.failures++
       task.problem = (error as Error).message

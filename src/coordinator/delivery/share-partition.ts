@@ -24,6 +24,7 @@
  * 4. The start offset never passes an unfinished record that is still in the log.
  * 5. Each record that is given up is counted, and reported by `takeGivenUp`.
  */
+import { backoffMs } from '../../base/backoff.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { Acknowledgement, AcknowledgeType } from './acknowledgements.ts'
 import { FINISHED, NEW, type Range, Ranges, type Status, sizeOf, statusOf } from './ranges.ts'
@@ -412,10 +413,10 @@ export class SharePartition {
   }
 
   #backoffMsAfter(count: number): number {
-    const { backoffMs, backoffMsMax, deliveryLimit, retriesForever } = this.#group.settings
-    if (backoffMs > 0 && count > 0) return Math.min(backoffMs * 2 ** (count - 1), backoffMsMax)
+    const { backoffMs: minMs, backoffMsMax: maxMs, deliveryLimit, retriesForever } = this.#group.settings
+    if (minMs > 0 && count > 0) return backoffMs(count - 1, { minMs, maxMs })
     if (!retriesForever || count < deliveryLimit) return 0
-    return Math.min(FOREVER_BACKOFF_MS * 2 ** (count - deliveryLimit), backoffMsMax)
+    return backoffMs(count - deliveryLimit, { minMs: FOREVER_BACKOFF_MS, maxMs })
   }
 
   #deadline(at: number): number {

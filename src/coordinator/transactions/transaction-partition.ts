@@ -11,6 +11,7 @@
  * - Of the ids without an open transaction and without a request, only the last ones are in memory.
  */
 
+import { backoffMs } from '../../base/backoff.ts'
 import { type Clock, pause, withinTime } from '../../base/clock.ts'
 import { LongKeyMap } from '../../base/collections/long-key-map.ts'
 import { type Owner, OwnerQuota } from '../../base/owner-quota.ts'
@@ -70,8 +71,7 @@ const CHARACTERS_PER_ID = 128
  */
 const UNKNOWN_OWNER = ''
 /** Time until markers are sent again to partitions that could not take them. */
-const RETRY_MS_MIN = 20
-const RETRY_MS_MAX = 1_000
+const BACKOFF = { minMs: 20, maxMs: 1_000 }
 
 export class TransactionPartition implements PartitionCoordinator {
   readonly store: TransactionStore
@@ -224,7 +224,7 @@ export class TransactionPartition implements PartitionCoordinator {
   /** Aborts a transaction that takes longer than its client has allowed. */
   async abortLate(entry: Entry): Promise<void> {
     const { logger } = this.#context
-    entry.wakeAt = this.#clock.mono() + RETRY_MS_MAX
+    entry.wakeAt = this.#clock.mono() + BACKOFF.maxMs
     await this.#inTurn(entry.id, async () => {
       if (entry.state?.status !== 'Ongoing' || entry.lateAt > this.#clock.mono()) return
       const { timeoutMs } = entry.state
@@ -372,10 +372,10 @@ export class TransactionPartition implements PartitionCoordinator {
       hasNewEpoch: state.version >= EPOCH_PER_TRANSACTION,
     }
     let left = state.partitions
-    for (let delayMs = RETRY_MS_MIN; left.size > 0; delayMs = Math.min(2 * delayMs, RETRY_MS_MAX)) {
+    for (let retries = 0; left.size > 0; retries++) {
       left = await this.#world.writeMarkers(end, left).catch(error => this.#noteDefect(entry, error, left))
       this.#requireUsable()
-      if (left.size > 0) await pause(this.#clock, delayMs, 'transaction markers')
+      if (left.size > 0) await pause(this.#clock, backoffMs(retries, BACKOFF), 'transaction markers')
       this.#requireUsable()
     }
     await this.#save(entry, complete(state, this.#now))

@@ -4,8 +4,10 @@
  *
  * One request is under way at a time. Each one has a deadline, and each response a largest size.
  */
+
 import { createPrivateKey, createPublicKey } from 'node:crypto'
 import { calculateJwkThumbprint, FlattenedSign, type JWK } from 'jose'
+import { backoffMs } from '../../base/backoff.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { HttpClient } from '../../base/http/http-client.ts'
 import type { IncomingResponse } from '../../base/http/response-parser.ts'
@@ -91,7 +93,8 @@ interface Directory {
 
 const REQUEST_MS = 30_000
 const NONCE_TRIES = 20
-const POLL_MS = { first: 250, max: 10_000, total: 300_000 }
+const POLL_BACKOFF = { minMs: 250, maxMs: 10_000 }
+const POLL_TIMEOUT_MS = 300_000
 const DETAIL_LENGTH_MAX = 500
 
 export class AcmeClient {
@@ -152,12 +155,13 @@ export class AcmeClient {
 
   /** Like `read`, but returns the last state if the time is up. */
   async poll<T>(account: Account, url: string, isBusy: (resource: T) => boolean): Promise<T> {
-    const deadline = this.#clock.mono() + POLL_MS.total
-    for (let pauseMs = POLL_MS.first; ; pauseMs = Math.min(2 * pauseMs, POLL_MS.max)) {
+    const deadline = this.#clock.mono() + POLL_TIMEOUT_MS
+    for (let retries = 0; ; retries++) {
       const response = await this.post(account, url)
       const resource = jsonOf<T>(response)
       const leftMs = Math.floor(deadline - this.#clock.mono())
       if (!isBusy(resource) || leftMs <= 0) return resource
+      const pauseMs = backoffMs(retries, POLL_BACKOFF)
       const waitMs = Math.min(leftMs, Math.max(pauseMs, this.#retryAfterOf(response) ?? 0))
       await new Promise<void>(end => {
         this.#pause = { timer: this.#clock.after(waitMs, end, 'acme-poll'), end }

@@ -12,6 +12,7 @@
  * - Certificates that follow each other quickly wait longer and longer, whatever makes them due.
  * - A name that the authority refuses delays the others, but does not block them.
  */
+import { backoffMs } from '../../base/backoff.ts'
 import type { Random } from '../../base/random.ts'
 import type { RenewalWindow } from './client.ts'
 
@@ -127,7 +128,8 @@ export function mayContinue({ certificate }: Schedule, createdAt: number, now: n
 export function nextAttempt({ attempt }: Schedule, wish: Wish, now: number, retryMs: number): Attempt {
   const { settingsHash } = wish
   const count = (attempt?.settingsHash === settingsHash ? attempt.count : 0) + 1
-  return { count, at: now, waitMs: Math.min(retryMs * 2 ** (count - 1), RETRY_MS_MAX), settingsHash }
+  const waitMs = backoffMs(count - 1, { minMs: retryMs, maxMs: RETRY_MS_MAX })
+  return { count, at: now, waitMs, settingsHash }
 }
 
 /** Returns the attempt after its failure. The authority may have asked for a longer wait. */
@@ -147,7 +149,7 @@ export function afterIssue(
   const streak = previous && Math.abs(now - previous.receivedAt) < 1.5 * quickMs ? previous.streak + 1 : 1
   const leftOut = Object.entries(refused).filter(([name]) => !issued.names.includes(name))
   const { count, waitMs } = leftOut.length > 0 ? attempt! : { count: 0, waitMs: 0 }
-  const pauseMs = Math.min(retryMs * 2 ** (streak - 1), quickMs)
+  const pauseMs = backoffMs(streak - 1, { minMs: retryMs, maxMs: quickMs })
   return {
     certificate: { ...issued, renewAt: renewalTimeOf(issued), receivedAt: now, streak },
     attempt: { ...attempt!, count, at: now, waitMs: Math.max(waitMs, pauseMs) },

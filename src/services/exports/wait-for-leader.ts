@@ -2,11 +2,11 @@
  * Holds the calls of a client while a blob log has no leader. The client is a kernel, which would turn an
  * error into a failed disk. It can wait for any time.
  */
+import { backoffMs } from '../../base/backoff.ts'
 import { type Clock, pause } from '../../base/clock.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 
-const RETRY_MS = 20
-const RETRY_MS_MAX = 500
+const BACKOFF = { minMs: 20, maxMs: 500 }
 /** The errors that no later attempt can avoid. */
 const LASTING = new Set(['UNKNOWN_TOPIC_ID', 'CORRUPT_MESSAGE', 'UNSUPPORTED_VERSION'])
 
@@ -29,6 +29,6 @@ export async function hold<Output>(
     } catch (error) {
       if (!(error instanceof KafkaError) || LASTING.has(error.error)) throw error
     }
-    await pause(clock, Math.min(RETRY_MS_MAX, RETRY_MS * 2 ** failures), 'hold-call')
+    await pause(clock, backoffMs(failures, BACKOFF), 'hold-call')
   }
 }

@@ -5,6 +5,7 @@
  * SDK's deadline does not cover the body of a response, and it cannot send a stream twice. Its own checksums
  * are off, because many stores mishandle the trailers that carry them. A PUT has a `Content-MD5` instead.
  */
+
 import { createHash } from 'node:crypto'
 import { promises, readFileSync } from 'node:fs'
 import { Agent as HttpAgent, type IncomingMessage } from 'node:http'
@@ -17,6 +18,7 @@ import {
   PutObjectCommand,
   S3Client,
 } from '@aws-sdk/client-s3'
+import { backoffMs } from '../../backoff.ts'
 import { freeNow } from '../../buffer-pool.ts'
 import { type Clock, TurnBudget } from '../../clock.ts'
 import { type BucketOptions, type Secret, urlOf } from '../../objects/bucket.ts'
@@ -191,7 +193,8 @@ export class S3ObjectStore implements ObjectStore {
         const mayPass = error.kind === 'unavailable' || (error.kind === 'refused' && isCorrected)
         if (!mayPass || attempt === ATTEMPTS_MAX || this.#calls.isClosed) throw error
         const isThrottled = failure.name === 'SlowDown' || failure.$metadata?.httpStatusCode === 429
-        const meanMs = (isThrottled ? THROTTLED_BACK_OFF_MS : BACK_OFF_MS) * 4 ** (attempt - 1)
+        const minMs = isThrottled ? THROTTLED_BACK_OFF_MS : BACK_OFF_MS
+        const meanMs = backoffMs(attempt - 1, { minMs, maxMs: Infinity, factor: 4 })
         if (!isCorrected) await this.#calls.pause(meanMs * (0.5 + Math.random()))
       }
     }

@@ -11,6 +11,7 @@
  * - The creator's rights are checked after each read of the store. Even aborted records can be read.
  */
 
+import { backoffMs } from '../../../base/backoff.ts'
 import { waitAtMost } from '../../../base/clock.ts'
 import { onAbort } from '../../../base/connection-fault.ts'
 import { isKvError, KvError } from '../../../kv/errors.ts'
@@ -29,7 +30,7 @@ import { Target } from './target.ts'
 
 /** The time after which a mirror without changes commits how far the store has come. */
 const ROUND_MS = 5_000
-const BACKOFF_MS = { min: 100, max: 30_000 }
+const BACKOFF = { minMs: 100, maxMs: 30_000 }
 
 export class Mirror {
   readonly definition: MirrorDefinition
@@ -47,7 +48,7 @@ export class Mirror {
   #timeline = ''
   /** The watcher, while the topic has all changes that it has reported. */
   #idle: Watcher | undefined
-  #backoffMs = BACKOFF_MS.min
+  #retries = 0
   #wake = () => {}
 
   constructor(bus: Bus, definition: MirrorDefinition) {
@@ -83,8 +84,7 @@ export class Mirror {
         this.#reason = message
         const fields = { event: 'mirror-failed', mirror: name, error: message }
         host.logger.limited(`mirror ${name}`, fields, `the mirror ${name} fails, and tries again: ${message}`)
-        await this.#sleep(this.#backoffMs)
-        this.#backoffMs = Math.min(2 * this.#backoffMs, BACKOFF_MS.max)
+        await this.#sleep(backoffMs(this.#retries++, BACKOFF))
       }
     }
   }
@@ -196,7 +196,7 @@ export class Mirror {
     check()
     await target.commit(revision, this.#timeline)
     this.#revision = this.heldRevision = revision
-    this.#backoffMs = BACKOFF_MS.min
+    this.#retries = 0
     this.#reason = undefined
   }
 

@@ -5,15 +5,16 @@
  *        ▲                                 │ the sink works
  *        └── one more with each success ◄──┘
  */
+import { backoffMs } from '../../../base/backoff.ts'
 
 const FAILURES_MAX = 10
-const PROBE_MS = { min: 1_000, max: 60_000 }
+const PROBE_BACKOFF = { minMs: 1_000, maxMs: 60_000 }
 
 export class CircuitBreaker {
   /** The time before which the sink gets no request. */
   nextAt = 0
   #failures = 0
-  #probeMs = PROBE_MS.min
+  #probes = 0
   #limit = Number.POSITIVE_INFINITY
 
   get isOpen(): boolean {
@@ -27,7 +28,7 @@ export class CircuitBreaker {
 
   noteSuccess(): void {
     this.#failures = 0
-    this.#probeMs = PROBE_MS.min
+    this.#probes = 0
     this.#limit++
   }
 
@@ -36,8 +37,7 @@ export class CircuitBreaker {
     if (this.isOpen && !isProbe) return
     if (++this.#failures < FAILURES_MAX) return
     this.#limit = 1
-    this.holdUntil(now + this.#probeMs)
-    this.#probeMs = Math.min(2 * this.#probeMs, PROBE_MS.max)
+    this.holdUntil(now + backoffMs(this.#probes++, PROBE_BACKOFF))
   }
 
   /**
