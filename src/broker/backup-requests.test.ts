@@ -27,7 +27,6 @@ import { Reader } from '../client/reader.ts'
 import { createTopics, deleteTopics } from '../client/topics.ts'
 import { findEnds } from '../cluster/backup/append-pauses.ts'
 import { findMoment } from '../cluster/backup/consistent-cut.ts'
-import { FeatureLevel } from '../cluster/metadata/feature-level.ts'
 import { ElectionType } from '../protocol/messages/elect-leaders.ts'
 import { CUT_FILE, PIN_MS, REQUEST_FILE } from '../storage/directory/cut-files.ts'
 import { repairPartition } from '../storage/directory/repair.ts'
@@ -458,13 +457,4 @@ describe('a cluster', () => {
       expect(cluster.client.clock.mono() - begun).toBeGreaterThan(900)
       expect(cluster.client.clock.mono() - begun).toBeLessThan(1_100)
     }, settingsFor(3)))
-
-  test('brokers are not asked to pause below the feature level for it', () => {
-    const levels = { oldest: FeatureLevel.FIRST, newest: FeatureLevel.CONSISTENT_CUT - 1 }
-    const story = async (cluster: SimulatedCluster) => {
-      const { flaws } = await backUpHost(cluster.hosts.get(1)!, ROOTS)
-      expect(flaws).toEqual([expect.stringContaining('loggerhead cluster upgrade')])
-    }
-    return SimulatedCluster.play(story, settingsFor(3), 1, levels)
-  })
 })

@@ -6,7 +6,6 @@ import { ApiVersions } from '../protocol/messages/api-versions.ts'
 import { ClusterTopics } from './groups/cluster-topics.ts'
 import { CoordinatorOwners } from './groups/coordinator-owners.ts'
 import { withEvent } from './groups/event-logger.ts'
-import { warnOfLevel } from './groups/group-access.ts'
 import type { StateEngines } from './groups/state-engines.ts'
 import { offsetsTopic, shareStateTopic, transactionsTopic } from './internal-topics/broker-topics.ts'
 import type { RebalanceTimes } from './metrics/group-metrics.ts'
@@ -49,8 +48,6 @@ export function openCoordinators(parts: CoordinatorParts) {
   owners.add(transactionsTopic, transactions.runtime)
   owners.add(shareStateTopic, sharing.coordinator.runtime)
   cluster.onTopicDeleted.subscribe(topic => void groups.onTopicDeleted(topic))
-  cluster.onLevelRaised.subscribe(() => groups.onLevelRaised())
-  if (!config.isInCluster) warnOfLevel(metadata, logger)
   const close = () => {
     for (const part of [hanging, transactions, groups, sharing]) part.close()
   }

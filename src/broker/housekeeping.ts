@@ -7,7 +7,6 @@ import type { Logger } from '../base/logger.ts'
 import type { RetentionClock } from '../base/retention-clock.ts'
 import type { World } from '../base/world.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import { FeatureLevel } from '../cluster/metadata/feature-level.ts'
 import { SegmentRepairs } from '../cluster/repair/segment-repairs.ts'
 import type { Replica } from '../cluster/replica/replica.ts'
 import { Cleaner } from '../storage/directory/cleaner.ts'
@@ -78,7 +77,6 @@ export function openHousekeeping(options: HousekeepingOptions): Housekeeping {
     keyBytesMax: config.value('log.cleaner.dedupe.buffer.size'),
     floorOf: options.floorOf,
     isPaused: () => isCutOff() || !options.agreement.isOnEverywhere('log.cleaner.enable'),
-    hasOldGuards: () => hasOldGuards(options.cluster),
     isFull: root => space.refusalOf(root) !== undefined,
   })
   const { diskWatch } = options.cluster
@@ -104,10 +102,6 @@ export function openHousekeeping(options: HousekeepingOptions): Housekeeping {
   }
 }
 
-function hasOldGuards({ metadata }: Cluster): boolean {
-  return metadata.featureLevel < FeatureLevel.GUARD_END_OFFSET
-}
-
 function startRepairs(options: HousekeepingOptions): Pick<Housekeeping, 'scrubber' | 'repairs'> {
   const { config, cluster } = options
   const { quorum } = cluster
@@ -115,7 +109,6 @@ function startRepairs(options: HousekeepingOptions): Pick<Housekeeping, 'scrubbe
     ...options,
     intervalMs: config.value('loggerhead.scrub.interval.ms'),
     bytesPerSecond: config.value('loggerhead.scrub.bytes.per.second'),
-    hasOldGuards: () => hasOldGuards(cluster),
   })
   const onDamaged = (log: PartitionLog) => scrubber.prioritize(log)
   const repairs = new SegmentRepairs({

@@ -13,7 +13,6 @@ import type { TopicProtection } from './internal-topics/protection.ts'
 import type { TopicAdmin, WantedTopic } from './internal-topics/topic-admin.ts'
 import type { SettingsReader } from './settings/broker-settings.ts'
 import type { IgnoredSettings } from './settings/in-force.ts'
-import { requireEnforceable } from './settings/schema-settings.ts'
 import { isSourceSetting } from './settings/tiering/source-settings.ts'
 import { requireTierRules } from './settings/tiering/topic-rules.ts'
 import { parseTopicSettings, requireCompaction, type TopicOverrides } from './settings/topic-settings.ts'
@@ -116,7 +115,6 @@ export class TopicCreation implements TopicAdmin {
   }
 
   #parseSettings({ name, configs, partitions, assignments }: WantedTopic): TopicOverrides {
-    const { metadata } = this.#cluster
     const wanted = parseTopicSettings(this.#settings, configs)
     if (name === SCHEMAS_TOPIC) {
       requireCompaction(name, wanted)
@@ -126,10 +124,10 @@ export class TopicCreation implements TopicAdmin {
           `${name} must have one partition, which orders all schemas`,
         )
     }
-    requireTierRules({ name, wanted }, this.#settings, metadata)
+    requireTierRules({ name, wanted }, this.#settings)
     // MirrorMaker and a restore copy the settings of their source, and a refusal would leave them without
     // schemas.
-    return requireEnforceable(this.protection.withoutIgnored(name, wanted), metadata)
+    return this.protection.withoutIgnored(name, wanted)
   }
 
   async #createThere({

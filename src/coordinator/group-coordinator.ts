@@ -332,11 +332,6 @@ export class GroupCoordinator {
     return (await serveLeave(this.#require(groupId), groupId, [leaver]).catch(forMembers))[0]!
   }
 
-  /** Must be called when the cluster's feature level has grown. */
-  onLevelRaised(): void {
-    for (const partition of this.#runtime.coordinators()) partition.onLevelRaised()
-  }
-
   async commitOffsets(
     request: RequestOf<typeof OffsetCommit>,
     { version, owner }: Pick<GroupRequestContext, 'version' | 'owner'>,

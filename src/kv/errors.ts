@@ -21,8 +21,6 @@ export const Status = {
   UNAUTHENTICATED: 16,
 } as const
 
-const UNTIL_UPGRADE = 'until the feature level is raised (loggerhead cluster upgrade, or --upgrade-cluster)'
-
 const errors = {
   EMPTY_KEY: [Status.INVALID_ARGUMENT, 'etcdserver: key is not provided'],
   KEY_NOT_FOUND: [Status.INVALID_ARGUMENT, 'etcdserver: key not found'],
@@ -39,17 +37,9 @@ const errors = {
     Status.RESOURCE_EXHAUSTED,
     'grpc: trying to send message larger than max: too many keys begin with this name',
   ],
-  TOO_MANY_RESULTS: [
-    Status.RESOURCE_EXHAUSTED,
-    `grpc: trying to send message larger than max: a transaction can read and delete 32 MiB, ${UNTIL_UPGRADE}`,
-  ],
   TOO_MANY_REPEATED_READS: [
     Status.RESOURCE_EXHAUSTED,
     'grpc: trying to send message larger than max: the transaction was applied, but its ranges repeat more than 64 MiB; read each key once',
-  ],
-  TOO_MANY_DELETIONS: [
-    Status.INVALID_ARGUMENT,
-    `etcdserver: request is too large: a transaction can delete 10,000 keys besides other operations, ${UNTIL_UPGRADE}`,
   ],
   TOO_MANY_COMPARISONS: [
     Status.INVALID_ARGUMENT,
@@ -95,10 +85,6 @@ const errors = {
     Status.FAILED_PRECONDITION,
     'etcdserver: re-configuration failed due to not enough started members',
   ],
-  MEMBERS_NEED_UPGRADE: [
-    Status.FAILED_PRECONDITION,
-    'members can be changed from feature level 10 on: start all members with --upgrade-cluster',
-  ],
   MEMBERS_ARE_BROKERS: [
     Status.FAILED_PRECONDITION,
     'the members are the brokers of the cluster, and can be changed here only in `loggerhead etcd` with --initial-cluster',
@@ -136,7 +122,6 @@ const errors = {
   REGIONS_APART: [Status.FAILED_PRECONDITION, 'only regions that are neighbours can be merged'],
   REGIONS_UNCHANGED: [Status.FAILED_PRECONDITION, 'the regions have not changed'],
   REGION_NOT_MOVED: [Status.FAILED_PRECONDITION, 'the region cannot be moved'],
-  REGIONS_NEED_UPGRADE: [Status.FAILED_PRECONDITION, `the store cannot be split ${UNTIL_UPGRADE}`],
   /** Regions tell these three to brokers, which then try again. */
   WRONG_REGION: [Status.UNAVAILABLE, 'another region has these keys'],
   LOCKED: [Status.UNAVAILABLE, 'a transaction has locked these keys'],

@@ -10,7 +10,6 @@ import { admissionOf, admissionPolicyOf } from '../broker/logins/admission.ts'
 import { askingOf, isAllowed, isGranted, isGrantedByRules } from '../broker/requests/access.ts'
 import { SERVICE_LISTENER } from '../broker/settings/listeners.ts'
 import { PeerMethod } from '../cluster/links/peer-methods.ts'
-import { FeatureLevel } from '../cluster/metadata/feature-level.ts'
 import { NodeRole } from '../cluster/metadata/metadata-records.ts'
 import type { Principal } from '../security/authorizer.ts'
 import { announcedEndpoints, type Endpoint } from '../services/endpoints.ts'
@@ -159,8 +158,7 @@ function membershipOf(
   const members = (): Member[] => {
     const voters = assignments.wantedVoters
     // If the voters are only controllers, clients would otherwise see nothing but observers.
-    const showsVotes =
-      metadata.featureLevel >= FeatureLevel.OBSERVERS && voters.some(id => metadata.brokers.has(id))
+    const showsVotes = voters.some(id => metadata.brokers.has(id))
     const nodes = [...metadata.registrations].filter(([, { roles }]) => roles !== NodeRole.CONTROLLER)
     const all = nodes.map(([nodeId, { listeners, name, roles }]) => {
       const registered = listeners

@@ -76,7 +76,7 @@ export interface ServiceDefinition {
   standIn?(request: HttpRequest, broker: IdleBroker): Promise<HttpResponse>
   readonly topics?: readonly ServiceTopic[]
   /** The kind of its blob logs, whose topics are `PREFIXNAME`. `load` then has their `blobMachine`. */
-  readonly blobLog?: { readonly prefix: `__${string}.`; readonly noun: string; readonly featureLevel: number }
+  readonly blobLog?: { readonly prefix: `__${string}.`; readonly noun: string }
   /** An ordinary topic in which it keeps its state; see `ServiceHost.sharedLog`. */
   readonly sharedTopic?: SharedTopic
   /** Whether it has `Service.checkRecords`. It is then loaded with the first batch that needs the check. */
@@ -101,7 +101,7 @@ export interface IdleBroker extends Pick<ServiceHost, 'readAsset'> {
 /** An internal topic of a service. Only administrators can read it. */
 export interface ServiceTopic<Machine extends StateMachine = StateMachine>
   extends Pick<InternalTopic, 'name' | 'placement'>,
-    Required<Pick<InternalTopic, 'create' | 'featureLevel'>> {
+    Required<Pick<InternalTopic, 'create'>> {
   /**
    * Loads the module whose `open` returns the state machine of a partition, on each broker with a replica.
    * Without it, `Service.openMachine` returns the machine.
@@ -253,7 +253,7 @@ export interface ServiceHost<Settings extends SettingGroup = Record<never, Setti
   machineOf<Machine extends StateMachine>(topic: ServiceTopic<Machine>, partition?: number): Promise<Machine>
   /**
    * Lets `serve` of this service answer on a broker, which loads the service if necessary. Rejects as
-   * docs/internals/peer-calls.md says. In a cluster, it needs feature level 16.
+   * docs/internals/peer-calls.md says.
    */
   callBroker(nodeId: number, request: Buffer, timeoutMs: number): Promise<Buffer>
   /** Returns the blob logs of the definition's `blobLog`. They check no rights. */

@@ -4,8 +4,7 @@
  * @module-tag system
  */
 import { expect, test, vi } from 'vitest'
-import { deleteTopics } from '../../src/client/topics.ts'
-import { FeatureLevel, OWN_LEVELS } from '../../src/cluster/metadata/feature-level.ts'
+import { OWN_LEVELS } from '../../src/cluster/metadata/feature-level.ts'
 import { objectStore } from '../../src/services/objects/definition.ts'
 import * as objects from '../../src/services/objects/objects.ts'
 import type { Bucket, BucketMachine } from '../../src/services/objects/state/machine.ts'
@@ -431,31 +430,3 @@ test.each([
       expect(await outcomeOf(held)).toBe(outcome)
     }),
 )
-
-test("buckets wait for their feature level, and the level for a user's topic with their prefix", () =>
-  Scene.play(
-    3,
-    async scene => {
-      const { cluster } = scene
-      expect(await cluster.createTopic('__bucket.old', [[1, 2, 3]])).toMatchObject({ errorCode: 0 })
-      cluster.levels = OWN_LEVELS
-      for (const nodeId of cluster.nodes) {
-        await scene.broker(nodeId).close()
-        await cluster.start(nodeId)
-      }
-      await cluster.pause(5_000)
-      const create = async () => outcomeOf(createBucket(await scene.buckets(2), 'b', 'ann'))
-      const { admin } = cluster.nodes
-        .map(id => scene.broker(id).context.cluster)
-        .find(one => one.isController)!
-      expect(await create()).toBe('UNSUPPORTED_VERSION')
-      await expect(admin.raiseLevel(FeatureLevel.OBJECTS, false)).rejects.toThrow('__bucket.old')
-      await deleteTopics(cluster.client, ['__bucket.old'])
-      await admin.raiseLevel(FeatureLevel.OBJECTS, false)
-      await cluster.pause(500)
-      expect(await create()).toBe('ok')
-      await scene.put(await scene.bucket(3), 'a', MIB)
-      expect(await scene.get(await scene.bucket(1), 'a')).toBe(MIB)
-    },
-    { oldest: 1, newest: FeatureLevel.OBJECTS - 1 },
-  ))

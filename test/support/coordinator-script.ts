@@ -56,8 +56,6 @@ export class CoordinatorScript implements Stage {
   readonly clock = new ManualClock()
   readonly topics = new TestTopics()
   readonly members = new Map<string, ScriptedMember>()
-  /** Whether the cluster's feature level allows the new protocols. */
-  hasNewProtocols = true
   /** The memory for groups of the next coordinator. */
   memoryBytes = GROUP_SETTINGS.memoryBytes()
   #settings = { ...STREAMS_SETTINGS, initialRebalanceDelayMs: 0, policy: 'bidirectional' }
@@ -134,7 +132,6 @@ export class CoordinatorScript implements Stage {
       shareSettingsOf: () => this.#settings,
       streamsSettingsOf: () => this.#settings,
       memoryBytes: () => this.memoryBytes,
-      allowsType: type => type === 'classic' || this.hasNewProtocols,
     }
     const { clock, log, topics } = this
     const call = async ({ topicId, partition }: ShareKey, text: string) => {

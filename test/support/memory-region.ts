@@ -1,7 +1,6 @@
 /** A replica of the key-value store in memory, whose commands are committed at once. */
 import { silentLogger } from '../../src/base/logger.ts'
 import { SeededRandom } from '../../src/base/random.ts'
-import { NEWEST_LEVEL } from '../../src/cluster/metadata/feature-level.ts'
 import { KvError } from '../../src/kv/errors.ts'
 import type { LimitValues } from '../../src/kv/limits.ts'
 import { Region, type RegionOptions } from '../../src/kv/region/region.ts'
@@ -35,8 +34,7 @@ export function storeOf(
   region: Region,
   clock: ManualClock,
   values: Partial<LimitValues> = {},
-  level = NEWEST_LEVEL,
-  regions = neverSplit(region, clock, level),
+  regions = neverSplit(region, clock),
 ): KvStore {
   const limits = storeLimits({ requestBytes: 1_572_864, operations: 128, ...values })
   const disk = { isDiskFull: () => false, onDiskFull: () => {} }
@@ -45,13 +43,12 @@ export function storeOf(
     regions,
     limits,
     clock,
-    featureLevel: () => level,
     space: new StoreSpace({ region, limits, clock, memberId: 1n, ...disk }),
   })
 }
 
 /** Returns the parts for regions of a store that has none. `memory-regions` has a store that is split. */
-function neverSplit(region: Region, clock: ManualClock, level: number): Regions {
+function neverSplit(region: Region, clock: ManualClock): Regions {
   const refuse = () => Promise.reject(new KvError('NO_LEADER'))
   const place = { leaderOf: () => 1, replicasOf: () => [1] }
   return new Regions({
@@ -62,7 +59,6 @@ function neverSplit(region: Region, clock: ManualClock, level: number): Regions 
     clock,
     random: new SeededRandom(1),
     logger: silentLogger,
-    featureLevel: () => level,
     isAutomatic: false,
   })
 }

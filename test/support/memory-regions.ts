@@ -4,7 +4,6 @@
  */
 import { silentLogger } from '../../src/base/logger.ts'
 import { SeededRandom } from '../../src/base/random.ts'
-import { NEWEST_LEVEL } from '../../src/cluster/metadata/feature-level.ts'
 import { type Command, decodeCommand } from '../../src/kv/machine/command.ts'
 import { Request } from '../../src/kv/regions/messages.ts'
 import { Regions } from '../../src/kv/regions/regions.ts'
@@ -109,10 +108,9 @@ export class MemoryRegions {
       clock,
       random: new SeededRandom(1),
       logger: silentLogger,
-      featureLevel: () => NEWEST_LEVEL,
       isAutomatic: false,
     })
-    this.store = storeOf(root, clock, {}, NEWEST_LEVEL, regions)
+    this.store = storeOf(root, clock, {}, regions)
     for (const id of [1, 2, 3]) await this.openReplica(id)
   }
 }

@@ -1,5 +1,4 @@
 /** A key-value store in memory, with short ways to fill it, and counts of the work that its engine does. */
-import { NEWEST_LEVEL } from '../../src/cluster/metadata/feature-level.ts'
 import type { LimitValues } from '../../src/kv/limits.ts'
 import { encodeCommand, type NewCommand } from '../../src/kv/machine/command.ts'
 import type { Session } from '../../src/kv/machine/sessions.ts'
@@ -22,7 +21,6 @@ type NewTxn = EncodableMessage<typeof TxnRequest>
 export interface MemoryStoreOptions {
   readonly engine?: KeyValueEngine
   readonly log?: MemoryRegionLog
-  readonly level?: number
   readonly limits?: Partial<LimitValues>
 }
 
@@ -48,14 +46,14 @@ export class MemoryStore {
   }
 
   static async open(options: MemoryStoreOptions = {}): Promise<MemoryStore> {
-    const { log = new MemoryRegionLog(), level = NEWEST_LEVEL, limits, engine } = options
+    const { log = new MemoryRegionLog(), limits, engine } = options
     const { region, clock } = await openMemoryRegion({
       log,
       logBytesMin: Infinity,
       ...(engine && { engine }),
     })
     log.callLeader = question => region.answer(question)
-    return new MemoryStore(storeOf(region, clock, limits, level), clock, log)
+    return new MemoryStore(storeOf(region, clock, limits), clock, log)
   }
 
   get engine(): KeyValueEngine {

@@ -21,7 +21,6 @@ export class MemoryAccounts implements Accounts {
   needsLogin = false
   sharesKeys = false
   protectsUsers = false
-  hasUserSessions = true
   readonly superUsers = new Set<string>()
   /** The users who were refused something. */
   readonly refused: (string | undefined)[] = []

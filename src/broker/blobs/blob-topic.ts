@@ -5,13 +5,12 @@ import { growsLikeTopics } from '../internal-topics/broker-topics.ts'
 import type { InternalTopic } from '../internal-topics/internal-topic.ts'
 
 export function blobTopicOf(
-  { prefix, featureLevel }: { readonly prefix: string; readonly featureLevel: number },
+  { prefix }: { readonly prefix: string },
   open: NonNullable<InternalTopic['open']>,
 ): InternalTopic {
   return {
     name: prefix,
     isBlobLog: true,
-    featureLevel,
     placement: 'some brokers',
     clients: 'administrators',
     // Each replica applies a record soon after it was written. Uploads must not evict what consumers need.

@@ -128,19 +128,15 @@ export class Blobs {
     const { cluster, internalTopics } = this.#context
     const { metadata, tierRecords } = cluster
     const clientOf = (topic: TopicImage) => this.#clientOf(topic, machine) as BlobLog<Machine>
-    // Below the level, a topic with such a name is a user's.
-    const requireLevel = () => metadata.requireLevel(kind.featureLevel!)
     const catchUp = () => (cluster.hasOthers ? tierRecords.propose() : undefined)
     return {
       prefix: kind.name,
       async list(isFresh = true) {
-        requireLevel()
         if (isFresh) await catchUp()
         const topics = [...metadata.topics].filter(({ name }) => name.startsWith(kind.name))
         return topics.sort((a, b) => (a.name < b.name ? -1 : 1)).map(clientOf)
       },
       async find(name, isFresh) {
-        requireLevel()
         if (isFresh || !metadata.findTopic(kind.name + name)) await catchUp()
         const topic = metadata.findTopic(kind.name + name)
         return topic && clientOf(topic)

@@ -2,18 +2,14 @@ import { expect, test } from 'vitest'
 import { openOneNode } from '../../../test/support/one-node.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { SeededRandom } from '../../base/random.ts'
-import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { KeySealer } from '../../security/sealed-key.ts'
 import { CertificateRecords } from './certificate-records.ts'
 
 const key = { passphraseId: '01020304', salt: 'c2FsdA==', ciphertext: 'a2V5' }
 const record = { refused: { 'a.example': 'größer\n"no"' }, failures: 2, problem: undefined }
 
-async function open(
-  disk = new MemoryDisk({ folders: ['/a', '/b'] }),
-  newest: number = FeatureLevel.CERTIFICATES,
-) {
-  const { cluster } = await openOneNode(disk, { levels: { oldest: 1, newest } })
+async function open(disk = new MemoryDisk({ folders: ['/a', '/b'] })) {
+  const { cluster } = await openOneNode(disk)
   return { disk, records: new CertificateRecords(cluster, new KeySealer([], new SeededRandom(1))) }
 }
 
@@ -34,10 +30,4 @@ test('a record is replaced only if it is still as the caller has read it', async
   const racing = [3, 4].map(failures => records.replace('acme', undefined, { ...record, failures }))
   await expect(racing[1]).rejects.toThrow('the certificates have changed meanwhile')
   expect(records.read('acme')).toEqual(await racing[0])
-})
-
-test('a cluster with an older feature level gets no record', async () => {
-  const { records } = await open(undefined, FeatureLevel.CERTIFICATES - 1)
-  await expect(records.replace('acme', undefined, record)).rejects.toThrow('loggerhead cluster upgrade')
-  expect(records.names).toEqual([])
 })

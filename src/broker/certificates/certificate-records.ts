@@ -7,7 +7,6 @@
  *   that began under an earlier leadership cannot overwrite that of a later one.
  */
 import type { Cluster } from '../../cluster/cluster.ts'
-import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { Schedule, ScheduledCertificate } from '../../security/acme/schedule.ts'
 import type { KeySealer, SealedKey } from '../../security/sealed-key.ts'
@@ -97,9 +96,7 @@ export class CertificateRecords {
     before: Records[N] | undefined,
     after: After,
   ): Promise<After> {
-    const { metadata, admin } = this.#cluster
-    await admin.changeAccess(() => {
-      metadata.requireLevel(FeatureLevel.CERTIFICATES)
+    await this.#cluster.admin.changeAccess(() => {
       if (JSON.stringify(this.read(name)) !== JSON.stringify(before))
         throw new KafkaError(CONFLICT, 'the certificates have changed meanwhile: try again')
       return { changes: [{ type: 'certificate', name, value: after }], result: undefined }

@@ -14,7 +14,6 @@ import type { Logger } from '../../base/logger.ts'
 import type { World } from '../../base/world.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { PeerMethod } from '../../cluster/links/peer-methods.ts'
-import { FeatureLevel, levelTooLowText } from '../../cluster/metadata/feature-level.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { isOverdue } from '../../security/acme/schedule.ts'
 import { type Identity, parseIdentity } from '../../security/key-store/key-store.ts'
@@ -106,10 +105,7 @@ export class CertificateRenewer {
     })
     cluster.metadata.onCertificateChange.subscribe(() => clock.soon(() => void this.#tick()))
     await this.#tick()
-    if (cluster.metadata.featureLevel < FeatureLevel.CERTIFICATES) {
-      const text = `${this.#obstacle}. If no listener lets it in, first start with the earlier settings`
-      this.#options.logger.error({ event: 'certificates-stuck' }, `there are no certificates: ${text}`)
-    } else if (hasClients) await waitAtMost(clock, FOUNDING_MS, this.#hasAuthority.promise, 'authority')
+    if (hasClients) await waitAtMost(clock, FOUNDING_MS, this.#hasAuthority.promise, 'authority')
   }
 
   /** Carries out the request of an operator. Rejects with a `KafkaError` that says why it cannot. */
@@ -232,7 +228,6 @@ export class CertificateRenewer {
   async #maintain(): Promise<void> {
     const { logger } = this.#options
     const { cluster, records } = this.#node!
-    if (cluster.metadata.featureLevel < FeatureLevel.CERTIFICATES) return
     for (const name of this.#recordNames) {
       // A key that this node cannot unseal throws here. So a wrong passphrase never leads to an order.
       if (await this.#isLost(name)) {
@@ -281,9 +276,7 @@ export class CertificateRenewer {
 
   /** Returns why the controller does nothing, as far as this node knows. */
   get #obstacle(): string | undefined {
-    const level = this.#node!.cluster.metadata.featureLevel
-    if (level >= FeatureLevel.CERTIFICATES) return this.#problems.follow ?? this.#problems.maintain
-    return levelTooLowText(FeatureLevel.CERTIFICATES, level)
+    return this.#problems.follow ?? this.#problems.maintain
   }
 
   #acmeStatus({ identity, record, names }: AcmeCertificate): CertificateStatus {

@@ -2,7 +2,6 @@ import { expect, test } from 'vitest'
 import { valuesOf } from '../../../test/support/live-broker.ts'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
 import { Reader } from '../../client/reader.ts'
-import { OWN_LEVELS } from '../../cluster/metadata/feature-level.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import { errorName } from '../../protocol/errors.ts'
 import { Fetch } from '../../protocol/messages/fetch.ts'
@@ -69,20 +68,11 @@ test('the leader sends a consumer to the follower in its rack, which serves no o
       expect(await fetch(cluster, follower, { rack: other })).toEqual(refused('NOT_LEADER_OR_FOLLOWER'))
   }, rackAware))
 
-test.each([
-  ['without the rack-aware selector', withRack, OWN_LEVELS],
-  ['while some brokers may have an old build', rackAware, { oldest: 1, newest: 1 }],
-])('%s, the leader serves all consumers', (_, settings, levels) =>
-  SimulatedCluster.play(
-    async cluster => {
-      const { leader, follower } = await createPartition(cluster, ['a'])
-      expect(await fetch(cluster, leader, { rack: rackOf(follower) })).toEqual(served('a'))
-    },
-    settings,
-    1,
-    levels,
-  ),
-)
+test('without the rack-aware selector, the leader serves all consumers', () =>
+  SimulatedCluster.play(async cluster => {
+    const { leader, follower } = await createPartition(cluster, ['a'])
+    expect(await fetch(cluster, leader, { rack: rackOf(follower) })).toEqual(served('a'))
+  }, withRack))
 
 test('a follower never says that an offset is out of range, because only the leader knows', () =>
   SimulatedCluster.play(async cluster => {

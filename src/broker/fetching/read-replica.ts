@@ -8,7 +8,6 @@
  * A follower serves only consumers of its own rack. All others come to it by mistake, and are told who leads.
  */
 
-import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { BrokerCore } from '../requests/request-context.ts'
 import { RACK_AWARE_SELECTOR } from '../settings/broker-settings.ts'
@@ -23,7 +22,7 @@ export const FOLLOWER_WAIT_MS = 1_000
 /** Returns whether this broker may answer a consumer of a rack although it does not lead the partition. */
 export function isClosestFollower({ replica }: Partition, rackId: string, broker: Broker): boolean {
   if (replica.isLeader || replica.leaderId === -1) return false
-  return rackId === broker.config.value('broker.rack') && canFollowersServe(broker)
+  return rackId === broker.config.value('broker.rack')
 }
 
 /** Returns the id of the broker from which the consumer should read instead; undefined if it is this one. */
@@ -37,16 +36,11 @@ export function findPreferredReplica(
   if (!replica.isLeader)
     return cluster.quorum!.replicas.followerReads.isInSync(replica) ? undefined : replica.leaderId
   const isRackAware = config.value('replica.selector.class') === RACK_AWARE_SELECTOR
-  if (!isRackAware || rackId === config.value('broker.rack') || !canFollowersServe(broker)) return undefined
+  if (!isRackAware || rackId === config.value('broker.rack')) return undefined
   if (offset < logStartOffset) return undefined
   return replica.followers
     ?.inSyncAt(offset)
     .find(nodeId => cluster.metadata.findBroker(nodeId)?.rack === rackId)
-}
-
-/** Returns whether all brokers have a build whose followers serve consumers. */
-function canFollowersServe({ cluster }: Broker): boolean {
-  return cluster.metadata.featureLevel >= FeatureLevel.FOLLOWER_READS
 }
 
 /**

@@ -1,7 +1,5 @@
 /** The common parts of the handlers of consumer, share and streams groups: rights on topics, and errors. */
 
-import type { Logger } from '../../base/logger.ts'
-import type { Metadata } from '../../cluster/metadata/metadata.ts'
 import type { GroupCoordinator } from '../../coordinator/group-coordinator.ts'
 import type { Viewer } from '../../coordinator/groups/consumer/regex-subscription.ts'
 import type { GroupType } from '../../coordinator/groups/group.ts'
@@ -13,7 +11,6 @@ import { hasRules, isAllowedOnTopic, isGrantedOnTopic, mayCreateTopic } from '..
 import { groupOperations } from '../requests/authorized-operations.ts'
 import type { BrokerCore, RequestContext } from '../requests/request-context.ts'
 import { type WireError, wireErrorOf } from '../requests/wire-error.ts'
-import { GROUP_LEVELS } from '../settings/group-settings.ts'
 import type { TopicCreation } from '../topic-creation.ts'
 
 type GroupRequestContext = RequestContext<{
@@ -24,20 +21,9 @@ type GroupRequestContext = RequestContext<{
 type Protocol = Exclude<GroupType, 'classic'>
 
 /** Returns whether the broker offers a protocol to clients. */
-export function offersProtocol({ cluster, config }: BrokerCore, protocol: Protocol): boolean {
+export function offersProtocol({ config }: BrokerCore, protocol: Protocol): boolean {
   // As in Kafka, this setting has no say about share groups.
-  const isEnabled =
-    protocol === 'share' || config.value('group.coordinator.rebalance.protocols').includes(protocol)
-  return isEnabled && cluster.metadata.featureLevel >= GROUP_LEVELS[protocol]
-}
-
-/** Warns of a data folder from an older version, because librdkafka waits for the protocol without a word. */
-export function warnOfLevel({ featureLevel: level }: Metadata, logger: Logger): void {
-  if (level >= GROUP_LEVELS.share) return
-  const missing =
-    level >= GROUP_LEVELS.consumer ? 'share groups' : 'group.protocol=consumer or streams, or share groups'
-  const text = `clients cannot use ${missing}, because the data folder has feature level ${level}. Run: loggerhead cluster upgrade`
-  logger.warn({ event: 'level-too-low', featureLevel: level }, text)
+  return protocol === 'share' || config.value('group.coordinator.rebalance.protocols').includes(protocol)
 }
 
 /** Throws unless the broker offers a protocol, and the client may describe all topics of its heartbeat. */
@@ -47,7 +33,6 @@ export function requireHeartbeatRights(
   topics: Iterable<string>,
 ) {
   const { broker } = context
-  broker.cluster.metadata.requireLevel(GROUP_LEVELS[protocol])
   if (!offersProtocol(broker, protocol))
     throw new KafkaError('UNSUPPORTED_VERSION', `Add ${protocol} to group.coordinator.rebalance.protocols.`)
   for (const topic of hasRules(broker) ? topics : []) {

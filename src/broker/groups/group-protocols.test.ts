@@ -6,7 +6,6 @@ import { SLOW_LINK, slowDown } from '../../../test/simulation/slow-links.ts'
 import { loggedLines } from '../../../test/support/logged-lines.ts'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
 import type { Logger } from '../../base/logger.ts'
-import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { ConfigResource } from '../../cluster/metadata/metadata.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { ApiVersions } from '../../protocol/messages/api-versions.ts'
@@ -104,37 +103,6 @@ async function allow(
   await cluster.pause(500)
 }
 
-test('a cluster offers the new protocols from their feature level on', () =>
-  SimulatedCluster.play(
-    async cluster => {
-      const offered = async () => {
-        const { apiKeys, finalizedFeatures } = await cluster.ask(1, ApiVersions, {
-          clientSoftwareName: 'a',
-          clientSoftwareVersion: '1',
-        })
-        return [
-          apiKeys.some(({ apiKey }) => apiKey === 68),
-          finalizedFeatures.some(({ name }) => name === 'group.version'),
-        ]
-      }
-      expect(await offered()).toEqual([false, false])
-      cluster.levels = { oldest: 1, newest: FeatureLevel.GROUP_PROTOCOLS }
-      for (const nodeId of cluster.nodes) {
-        await cluster.brokers.get(nodeId)!.close()
-        await cluster.start(nodeId)
-      }
-      await cluster.pause(5_000)
-      expect(await offered()).toEqual([false, false])
-      const controller = [...cluster.brokers.values()].find(({ context }) => context.cluster.isController)!
-      await controller.context.cluster.admin.raiseLevel(FeatureLevel.GROUP_PROTOCOLS, false)
-      await cluster.pause(500)
-      expect(await offered()).toEqual([true, true])
-    },
-    SETTINGS,
-    1,
-    { oldest: 1, newest: FeatureLevel.REGIONS },
-  ))
-
 test('a member gets the partitions that have a replica in its rack', () =>
   SimulatedCluster.play(
     async cluster => {
@@ -214,18 +182,6 @@ function keepLines(cluster: SimulatedCluster): string[] {
   cluster.logger = { ...logger, limited }
   return lines
 }
-
-test('a single broker warns of a folder whose feature level lacks the new protocols', () =>
-  SimulatedCluster.play(async cluster => {
-    const [lines, levels] = [keepLines(cluster), cluster.levels]
-    const alone = { 'controller.quorum.voters': '', listeners: 'PLAINTEXT://broker-9:9092' }
-    cluster.levels = { oldest: 1, newest: FeatureLevel.REGIONS }
-    await (await cluster.start(9, alone)).close()
-    cluster.levels = levels
-    lines.length = 0
-    await cluster.start(9, alone)
-    expect(lines).toContainEqual(expect.stringMatching(/^warn level-too-low: .*cluster upgrade$/))
-  }))
 
 test('the log says why a member is refused, because librdkafka does not', () =>
   SimulatedCluster.play(async cluster => {

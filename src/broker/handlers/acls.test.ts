@@ -7,8 +7,6 @@ import {
   temporaryFolder,
 } from '../../../test/support/live-broker.ts'
 import type { RawClient } from '../../../test/support/raw-client.ts'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
-import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { AddPartitionsToTxn } from '../../protocol/messages/add-partitions-to-txn.ts'
 import { CreateAcls } from '../../protocol/messages/create-acls.ts'
 import { DeleteAcls } from '../../protocol/messages/delete-acls.ts'
@@ -24,7 +22,6 @@ import { Operation, PatternType, Permission, ResourceType } from '../../security
 const SECURITY_DISABLED = 54
 const TOPIC_AUTHORIZATION_FAILED = 29
 const CLUSTER_AUTHORIZATION_FAILED = 31
-const UNSUPPORTED_VERSION = 35
 const withRules = {
   'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
 } as const
@@ -74,18 +71,6 @@ test('a rule for a range of addresses applies to the clients in it', async () =>
   expect((await produce(client, 'near', ['x'])).errorCode).toBe(0)
   expect((await produce(client, 'far', ['x'])).errorCode).toBe(TOPIC_AUTHORIZATION_FAILED)
 })
-
-test('a rule for a range of addresses is refused while a broker might ignore it', () =>
-  SimulatedCluster.play(
-    async cluster => {
-      const codeFor = async (host: string) =>
-        (await cluster.ask(1, CreateAcls, writersIn(host, 't'))).results[0]!.errorCode
-      expect([await codeFor('10.0.0.1'), await codeFor('10.0.0.0/8')]).toEqual([0, UNSUPPORTED_VERSION])
-    },
-    { ...withRules, 'super.users': 'User:ANONYMOUS' },
-    1,
-    { oldest: 1, newest: FeatureLevel.ADDRESS_RANGES - 1 },
-  ))
 
 test('rules are created, listed and deleted, and survive a restart', async () => {
   const dataDir = await temporaryFolder()

@@ -6,7 +6,6 @@
  * it.
  */
 
-import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { type Deliveries, isFinished } from '../../coordinator/delivery/state-batches.ts'
 import { alterShareOffsets } from '../../coordinator/groups/share/share-requests.ts'
 import type { ShareKey } from '../../coordinator/share-state/share-state.ts'
@@ -17,7 +16,6 @@ import { ZERO_UUID } from '../../protocol/schema.ts'
 import { Operation } from '../../security/acl.ts'
 import { ownerOf } from '../../security/authorizer.ts'
 import type { BrokerContext } from '../context.ts'
-import { offersProtocol } from '../groups/group-access.ts'
 import { requireClusterRight } from '../requests/access.ts'
 import { handler } from '../requests/handler.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
@@ -28,7 +26,6 @@ const noSuchPartition = (topic: string, index: number) =>
 
 export const alterShareGroupOffsets = handler(AlterShareGroupOffsets, {
   versions: [0, 0],
-  isAdvertised: broker => offersProtocol(broker, 'share'),
   async handle({ groupId, topics }, context) {
     const { broker, session } = context
     const { metadata } = broker.cluster
@@ -48,7 +45,6 @@ export const alterShareGroupOffsets = handler(AlterShareGroupOffsets, {
       return { topicName, topicId, starts }
     })
     try {
-      metadata.requireLevel(FeatureLevel.SHARE_GROUPS)
       const known = asked.flatMap(({ starts }) => starts.filter(({ exists }) => exists))
       const restored = known.filter(({ stateBatches }) => stateBatches.length > 0)
       if (restored.length > 0) requireClusterRight(context, Operation.ALTER)

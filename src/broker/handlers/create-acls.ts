@@ -1,6 +1,5 @@
 /** CreateAcls: adds access rules. A rule that exists already is no error. */
 import { createAcls as decide } from '../../cluster/controller/acl-alteration.ts'
-import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { CreateAcls } from '../../protocol/messages/create-acls.ts'
 import { Operation } from '../../security/acl.ts'
@@ -24,9 +23,7 @@ export const createAcls = handler(CreateAcls, {
     try {
       requireAclRight(context, Operation.ALTER)
       const { changes, result } = await broker.cluster.admin.changeAccess(() => {
-        const { metadata } = broker.cluster
-        if (wanted.some(({ host }) => host.includes('/'))) metadata.requireLevel(FeatureLevel.ADDRESS_RANGES)
-        const decided = decide(metadata.acls, wanted)
+        const decided = decide(broker.cluster.metadata.acls, wanted)
         return { ...decided, result: decided }
       })
       logChangedAcls(context, changes)

@@ -1,10 +1,8 @@
 /** DeleteShareGroupOffsets: lets a share group without members forget all that it has done in some topics. */
-import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { deleteShareOffsets } from '../../coordinator/groups/share/share-requests.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { DeleteShareGroupOffsets } from '../../protocol/messages/delete-share-group-offsets.ts'
 import { ZERO_UUID } from '../../protocol/schema.ts'
-import { offersProtocol } from '../groups/group-access.ts'
 import { handler } from '../requests/handler.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 import { NO_ERROR } from '../sharing/acknowledge.ts'
@@ -16,7 +14,6 @@ const NO_OFFSETS = {
 
 export const deleteShareGroupOffsets = handler(DeleteShareGroupOffsets, {
   versions: [0, 0],
-  isAdvertised: broker => offersProtocol(broker, 'share'),
   async handle({ groupId, topics }, { broker }) {
     const { metadata } = broker.cluster
     const names = new Set(topics.map(({ topicName }) => topicName))
@@ -25,7 +22,6 @@ export const deleteShareGroupOffsets = handler(DeleteShareGroupOffsets, {
       topicId: metadata.findTopic(topicName)?.topicId ?? ZERO_UUID,
     }))
     try {
-      metadata.requireLevel(FeatureLevel.SHARE_GROUPS)
       const topicIds = asked.map(({ topicId }) => topicId)
       const deleted = await broker.groups.shareOffsets(groupId, owner =>
         deleteShareOffsets(owner, groupId, topicIds),

@@ -1,11 +1,9 @@
 /** DeleteShareGroupState: deletes the states of share partitions, for a group coordinator. */
 import { DeleteShareGroupState } from '../../protocol/messages/delete-share-group-state.ts'
-import { offersProtocol } from '../groups/group-access.ts'
 import { handler } from '../requests/handler.ts'
 import { serveStates } from '../sharing/state-requests.ts'
 
 export const deleteShareGroupState = handler(DeleteShareGroupState, {
   versions: [0, 0],
-  isAdvertised: broker => offersProtocol(broker, 'share'),
   handle: (request, context) => serveStates('delete', request, context, {}),
 })

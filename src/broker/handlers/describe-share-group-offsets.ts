@@ -3,14 +3,12 @@
  * unknown group has no topics.
  */
 
-import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { sharedPartitionsOf } from '../../coordinator/groups/share/share-requests.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { DescribeShareGroupOffsets } from '../../protocol/messages/describe-share-group-offsets.ts'
 import { type RequestOf, ZERO_UUID } from '../../protocol/schema.ts'
 import { Operation, ResourceType } from '../../security/acl.ts'
 import type { HandlerContext } from '../context.ts'
-import { offersProtocol } from '../groups/group-access.ts'
 import { isAllowedOnTopic, isGranted, isGrantedOnTopic } from '../requests/access.ts'
 import { handler } from '../requests/handler.ts'
 import { budgetOf } from '../requests/metered-request.ts'
@@ -23,7 +21,6 @@ type Asked = RequestOf<typeof DescribeShareGroupOffsets>['groups'][number]
 export const describeShareGroupOffsets = handler(DescribeShareGroupOffsets, {
   versions: [0, 1],
   kind: 'query',
-  isAdvertised: broker => offersProtocol(broker, 'share'),
   async handle(request, context) {
     return {
       groups: await budgetOf(context).answerEach(request.groups, group => describeGroup(group, context)),
@@ -34,7 +31,6 @@ export const describeShareGroupOffsets = handler(DescribeShareGroupOffsets, {
 async function describeGroup({ groupId, topics: named }: Asked, context: HandlerContext) {
   const { broker } = context
   try {
-    broker.cluster.metadata.requireLevel(FeatureLevel.SHARE_GROUPS)
     if (!isGranted(context, Operation.DESCRIBE, ResourceType.GROUP, groupId))
       throw new KafkaError('GROUP_AUTHORIZATION_FAILED')
     const all = await broker.groups.shareOffsets(groupId, partition => sharedPartitionsOf(partition, groupId))

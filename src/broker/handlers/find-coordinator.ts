@@ -3,7 +3,6 @@
  * v4, a request can name several of them. The first request for a type creates the topic of its coordinators.
  */
 
-import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import type { TopicImage } from '../../cluster/metadata/metadata.ts'
 import { coordinatorPartition } from '../../coordinator/group-coordinator.ts'
 import { KafkaError } from '../../protocol/errors.ts'
@@ -54,15 +53,13 @@ async function find(key: string, keyType: number, context: HandlerContext): Prom
 
 /** Returns the topic in which coordinators of a type store their state. */
 async function requireTopic(key: string, keyType: number, context: HandlerContext): Promise<TopicImage> {
-  const { internalTopics, cluster } = context.broker
+  const { internalTopics } = context.broker
   if (keyType === TRANSACTION) {
     requireTransactionRight(context, Operation.DESCRIBE, key)
-    cluster.metadata.requireLevel(FeatureLevel.TRANSACTIONS)
     return internalTopics.require(transactionsTopic)
   }
   if (keyType === SHARE && context.version >= 6) {
     requireClusterRight(context, Operation.CLUSTER_ACTION)
-    cluster.metadata.requireLevel(FeatureLevel.SHARE_GROUPS)
     if (!SHARE_KEY.test(key))
       throw new KafkaError('INVALID_REQUEST', 'the key must be GROUP:TOPIC_ID:PARTITION')
     return internalTopics.require(shareStateTopic)

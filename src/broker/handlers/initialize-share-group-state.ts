@@ -1,11 +1,9 @@
 /** InitializeShareGroupState: creates or replaces the states of share partitions, for a group coordinator. */
 import { InitializeShareGroupState } from '../../protocol/messages/initialize-share-group-state.ts'
-import { offersProtocol } from '../groups/group-access.ts'
 import { handler } from '../requests/handler.ts'
 import { serveStates } from '../sharing/state-requests.ts'
 
 export const initializeShareGroupState = handler(InitializeShareGroupState, {
   versions: [0, 0],
-  isAdvertised: broker => offersProtocol(broker, 'share'),
   handle: (request, context) => serveStates('initialize', request, context, {}),
 })

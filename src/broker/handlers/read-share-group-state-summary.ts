@@ -1,12 +1,10 @@
 /** ReadShareGroupStateSummary: returns the start offsets of share partitions, for their lag. */
 import { ReadShareGroupStateSummary } from '../../protocol/messages/read-share-group-state-summary.ts'
-import { offersProtocol } from '../groups/group-access.ts'
 import { handler } from '../requests/handler.ts'
 import { serveStates } from '../sharing/state-requests.ts'
 
 export const readShareGroupStateSummary = handler(ReadShareGroupStateSummary, {
   versions: [0, 1],
-  isAdvertised: broker => offersProtocol(broker, 'share'),
   handle: (request, context) =>
     serveStates('summarize', request, context, { stateEpoch: 0, leaderEpoch: 0, startOffset: 0 }),
 })

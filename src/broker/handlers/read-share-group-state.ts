@@ -2,13 +2,11 @@
  * ReadShareGroupState: returns the states of share partitions to their leader, and fences earlier leaders.
  */
 import { ReadShareGroupState } from '../../protocol/messages/read-share-group-state.ts'
-import { offersProtocol } from '../groups/group-access.ts'
 import { handler } from '../requests/handler.ts'
 import { serveStates } from '../sharing/state-requests.ts'
 
 export const readShareGroupState = handler(ReadShareGroupState, {
   versions: [0, 0],
-  isAdvertised: broker => offersProtocol(broker, 'share'),
   handle: (request, context) =>
     serveStates('read', request, context, { stateEpoch: 0, startOffset: 0, stateBatches: [] }),
 })

@@ -4,7 +4,6 @@
  */
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import { ShareAcknowledge } from '../../protocol/messages/share-acknowledge.ts'
-import { offersProtocol } from '../groups/group-access.ts'
 import { handler } from '../requests/handler.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 import { acknowledge, requireSender, topicsOf } from '../sharing/acknowledge.ts'
@@ -12,7 +11,6 @@ import { CLOSE_EPOCH, OPEN_EPOCH } from '../sharing/sessions.ts'
 
 export const shareAcknowledge = handler(ShareAcknowledge, {
   versions: [1, 2],
-  isAdvertised: broker => offersProtocol(broker, 'share'),
   async handle(request, context) {
     const { broker } = context
     const { sessions, queues } = broker.sharing

@@ -11,7 +11,6 @@ import { ShareFetch } from '../../protocol/messages/share-fetch.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
 import type { HandlerContext } from '../context.ts'
 import { waitForAppend } from '../fetching/waiting-fetches.ts'
-import { offersProtocol } from '../groups/group-access.ts'
 import { requireFewPartitions } from '../partition-count.ts'
 import { handler } from '../requests/handler.ts'
 import { memoryOf } from '../requests/request-context.ts'
@@ -32,7 +31,6 @@ type Request = RequestOf<typeof ShareFetch>
 export const shareFetch = handler(ShareFetch, {
   versions: [1, 2],
   kind: 'poll',
-  isAdvertised: broker => offersProtocol(broker, 'share'),
   notes: 'The response leaves as soon as it has a record, even if minBytes is larger.',
   impliedEntries: ({ groupId, memberId }, { broker }) =>
     broker.sharing.sessions.find(groupId ?? '', memberId ?? '')?.partitions.size ?? 0,

@@ -1,14 +1,13 @@
 /** ShareGroupDescribe: returns the state of share groups, and each member's assignment. */
 import { BLANK_CONSUMER_DESCRIPTION } from '../../coordinator/groups/group-describer.ts'
 import { ShareGroupDescribe } from '../../protocol/messages/share-group-describe.ts'
-import { describedFor, offersProtocol } from '../groups/group-access.ts'
+import { describedFor } from '../groups/group-access.ts'
 import { handler } from '../requests/handler.ts'
 import { budgetOf } from '../requests/metered-request.ts'
 
 export const shareGroupDescribe = handler(ShareGroupDescribe, {
   versions: [1, 1],
   kind: 'query',
-  isAdvertised: broker => offersProtocol(broker, 'share'),
   async handle(request, context) {
     const described = await context.broker.groups.describe.share(request.groupIds, budgetOf(context))
     const groups = described.map(group => {

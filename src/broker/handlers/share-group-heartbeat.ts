@@ -3,18 +3,12 @@
  * from which it shall fetch (KIP-932).
  */
 import { ShareGroupHeartbeat } from '../../protocol/messages/share-group-heartbeat.ts'
-import {
-  heartbeatErrorOf,
-  heartbeatRoundTripOf,
-  offersProtocol,
-  requireHeartbeatRights,
-} from '../groups/group-access.ts'
+import { heartbeatErrorOf, heartbeatRoundTripOf, requireHeartbeatRights } from '../groups/group-access.ts'
 import { groupContextOf } from '../groups/group-context.ts'
 import { handler } from '../requests/handler.ts'
 
 export const shareGroupHeartbeat = handler(ShareGroupHeartbeat, {
   versions: [1, 1],
-  isAdvertised: broker => offersProtocol(broker, 'share'),
   notes:
     'The first response has the assignment. A partition gets at least three members, if there are three.',
   async handle(request, context) {

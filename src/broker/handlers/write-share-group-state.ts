@@ -1,11 +1,9 @@
 /** WriteShareGroupState: stores what the members of a share group have released and finished. */
 import { WriteShareGroupState } from '../../protocol/messages/write-share-group-state.ts'
-import { offersProtocol } from '../groups/group-access.ts'
 import { handler } from '../requests/handler.ts'
 import { serveStates } from '../sharing/state-requests.ts'
 
 export const writeShareGroupState = handler(WriteShareGroupState, {
   versions: [0, 1],
-  isAdvertised: broker => offersProtocol(broker, 'share'),
   handle: (request, context) => serveStates('write', request, context, {}),
 })

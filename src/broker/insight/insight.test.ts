@@ -1,6 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
-import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { VIEWS } from './views.ts'
 
@@ -34,16 +33,6 @@ test('only the first question waits for a frozen broker, and it is asked again w
     await cluster.pause(50)
     expect((await pingAll(cluster)).silences).toEqual([undefined, undefined, undefined])
   }))
-
-test('below the feature level, a broker shows only itself, and names the remedy', () => {
-  const story = async (cluster: SimulatedCluster) =>
-    expect(await insightOf(cluster).askAll('ping', undefined)).toMatchObject([
-      { value: null },
-      { silence: 'level', message: expect.stringContaining('loggerhead cluster upgrade') },
-      { silence: 'level' },
-    ])
-  return SimulatedCluster.play(story, {}, 1, { oldest: FeatureLevel.FIRST, newest: FeatureLevel.INSIGHT - 1 })
-})
 
 test('a view that refuses, is too large or is unknown has a reason in place of its value', () =>
   SimulatedCluster.play(async cluster => {

@@ -27,7 +27,7 @@ export interface Silent {
   /**
    * - `down`: there is no connection to it, or it is still starting.
    * - `timeout`: it is connected, but does not answer.
-   * - `level`: the cluster's feature level is too low, or the broker's version lacks the view.
+   * - `level`: the broker's version lacks the view.
    * - `failed`: the view has thrown an error.
    */
   readonly silence: 'down' | 'timeout' | 'level' | 'failed'
@@ -101,7 +101,6 @@ export class Insight {
       return await peers.call(nodeId, PeerMethod.ASK_VIEW, question, timeoutMs)
     } catch (error) {
       if (!(error instanceof KafkaError)) throw error
-      if (error.error === 'UNSUPPORTED_VERSION') return encode({ silence: 'level', message: error.message })
       if (error.error !== 'REQUEST_TIMED_OUT' || !quorum.isAlive(nodeId)) return down()
       if (!this.#suspects.has(nodeId)) void this.#suspect(nodeId)
       return late()

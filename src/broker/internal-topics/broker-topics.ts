@@ -1,6 +1,5 @@
 /** The internal topics of the broker itself. Services add theirs; see `StartOptions.extensions`. */
 import { PeerMethod } from '../../cluster/links/peer-methods.ts'
-import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import {
   GROUP_TOPIC,
   KV_REGIONS_TOPIC,
@@ -100,7 +99,6 @@ export const kvRegionsTopic: InternalTopic = {
   name: KV_REGIONS_TOPIC,
   placement: 'some brokers',
   clients: 'administrators',
-  featureLevel: FeatureLevel.REGIONS,
   hasOwnCounters: true,
   tailBytesMax: 4 << 20,
   growsWithVoters: growsLikeTopics,

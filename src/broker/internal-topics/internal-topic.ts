@@ -63,17 +63,12 @@ export interface InternalTopic<Machine extends StateMachine = StateMachine> {
    * broker owns the topic; see `InternalTopics.own`.
    */
   open?(log: ReplicatedLog): Promise<Machine>
-  /**
-   * The feature level from which on a topic with `open` is created and used. Every build that supports this
-   * level must have the topic.
-   */
-  readonly featureLevel?: number
   /** Whether the owner lets its own counters jump after a loss of records. Otherwise the offsets jump. */
   readonly hasOwnCounters?: boolean
   /** Whether `readIndex` may use read leases. A new leader must then wait until the lease has ended. */
   readonly hasReadLeases?: boolean
   /** Size up to which the newest records stay in memory. */
   readonly tailBytesMax?: number
-  /** The call with which builds before feature level 9 reach the leader. Later topics share `CALL_LEADER`. */
+  /** The call that reaches the leader. The default is `CALL_LEADER`. */
   readonly peerMethod?: PeerMethod<false>
 }

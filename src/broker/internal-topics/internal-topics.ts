@@ -25,7 +25,7 @@ import { SCHEMAS_TOPIC } from '../../protocol/internal/topic-names.ts'
 import type { Config } from '../settings/load.ts'
 import type { InternalTopic } from './internal-topic.ts'
 import type { TopicAdmin, WantedTopic } from './topic-admin.ts'
-import { configsOf, findInternal, levelOf, type TopicTable } from './topic-table.ts'
+import { configsOf, findInternal, type TopicTable } from './topic-table.ts'
 
 const TOPIC_ID_BYTES = 16
 const ADDRESS_BYTES = TOPIC_ID_BYTES + 4
@@ -87,13 +87,10 @@ export class InternalTopics {
 
   /**
    * Returns whether a topic is the log of a service, which Kafka does not have. Lists of all topics leave it
-   * out. Below its feature level, a user may own the name.
+   * out.
    */
   isServiceLog(name: string): boolean {
-    const topic = this.find(name)
-    return (
-      topic?.clients === 'administrators' && this.#options.cluster.metadata.featureLevel >= levelOf(topic)
-    )
+    return this.find(name)?.clients === 'administrators'
   }
 
   /** Throws POLICY_VIOLATION unless a client may delete a topic. For `isConfirmed`, see `DeleteTopics`. */
@@ -141,7 +138,6 @@ export class InternalTopics {
   async require(topic: InternalTopic): Promise<TopicImage> {
     const { cluster } = this.#options
     const { name } = topic
-    cluster.metadata.requireLevel(levelOf(topic))
     const present = await cluster.whenUsable(cluster.metadata.findTopic(name))
     if (present) return present
     const creating =
@@ -159,9 +155,7 @@ export class InternalTopics {
 
   /** Creates a blob log of the kind that `topic` describes. Rejects if it exists. */
   async createBlobLog(topic: InternalTopic, name: string, owner?: Owner): Promise<TopicImage> {
-    const { cluster, topicCreation } = this.#options
-    cluster.metadata.requireLevel(levelOf(topic))
-    return topicCreation.createNew(name, { ...this.#shapeOf(topic), owner })
+    return this.#options.topicCreation.createNew(name, { ...this.#shapeOf(topic), owner })
   }
 
   deleteBlobLog(topicId: string): Promise<void> {

@@ -102,11 +102,10 @@ export class PartitionSharedLog implements SharedLog {
   }
 
   async create(): Promise<void> {
-    const { name, featureLevel, configs } = this.#topic
+    const { name, configs } = this.#topic
     await this.#parts.internalTopics.require({
       ...offsetsTopic,
       name,
-      featureLevel,
       create: (...cluster) => ({ ...offsetsTopic.create!(...cluster), partitions: 1, configs }),
     })
   }
@@ -265,9 +264,8 @@ export class PartitionSharedLog implements SharedLog {
 
   /** Calls `ask` again while there is no leader, for some seconds. */
   async #retry<T>(isRepeatable: boolean, ask: () => Promise<T>): Promise<T> {
-    const { clock, cluster } = this.#parts
-    const { name, featureLevel } = this.#topic
-    cluster.metadata.requireLevel(featureLevel)
+    const { clock } = this.#parts
+    const { name } = this.#topic
     let isUnknown = false
     for (const deadline = clock.mono() + TIMEOUT_MS; clock.mono() < deadline && !this.#isClosed; ) {
       try {

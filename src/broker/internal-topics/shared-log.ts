@@ -12,8 +12,6 @@ import type { NewRecord } from '../../protocol/logged-entry.ts'
 
 export interface SharedTopic {
   readonly name: string
-  /** The feature level from which on brokers use the topic. */
-  readonly featureLevel: number
   /** The settings with which it is created. It gets as many replicas as `__consumer_offsets`. */
   readonly configs: Readonly<Record<string, string>>
 }
@@ -53,8 +51,7 @@ export interface TopicForm {
 
 /**
  * The methods that ask another broker try for five seconds, and then reject with a `KafkaError`:
- * LEADER_NOT_AVAILABLE if nothing was done, and REQUEST_TIMED_OUT if nobody knows. Below the topic's feature
- * level, they reject with UNSUPPORTED_VERSION.
+ * LEADER_NOT_AVAILABLE if nothing was done, and REQUEST_TIMED_OUT if nobody knows.
  */
 export interface SharedLog {
   /** Undefined if this broker knows no such topic. */

@@ -3,7 +3,6 @@
  */
 import { expect, test } from 'vitest'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
-import { FeatureLevel, OWN_LEVELS } from '../../cluster/metadata/feature-level.ts'
 import { ConfigResource } from '../../cluster/metadata/metadata.ts'
 import type { Replay, ReplicatedLog } from '../../cluster/partitions/replicated-log.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -49,12 +48,10 @@ class Notes implements StateMachine {
 function play(
   story: (cluster: SimulatedCluster) => Promise<void>,
   more: Partial<Pick<InternalTopic<Notes>, 'create' | 'open' | 'placement'>> = {},
-  newest?: number,
 ) {
   const create = () => ({ partitions: 2, configs: { 'max.message.bytes': 10_000 } })
   const topic = {
     name: TOPIC,
-    featureLevel: FeatureLevel.NUMBERED_CALLS,
     placement: 'every broker',
     create,
     open: async (log: ReplicatedLog) => new Notes(log),
@@ -62,12 +59,7 @@ function play(
   } as const
   const topics = [{ ...topic, load: async () => topic }]
   const service = { name: 'notes', settings: {}, topics, load: async () => ({ open: () => ({}) }) }
-  return SimulatedCluster.playWith(
-    [service],
-    story,
-    ADMINISTRATOR,
-    newest === undefined ? undefined : { oldest: 1, newest },
-  )
+  return SimulatedCluster.playWith([service], story, ADMINISTRATOR)
 }
 
 const machineOf = (cluster: SimulatedCluster, nodeId: number, partition = 0) =>
@@ -181,36 +173,6 @@ test('with replicas on some brokers, the others have no machine', () =>
       expect(errors).toEqual(['REPLICA_NOT_AVAILABLE'])
     },
     { placement: 'some brokers', create: () => ({ partitions: 1, replicationFactor: 2 }) },
-  ))
-
-test('the topic is not created while older builds may be in the cluster', () =>
-  play(
-    async cluster => {
-      await expect(machineOf(cluster, 1)).rejects.toThrow('loggerhead cluster upgrade')
-    },
-    {},
-    FeatureLevel.NUMBERED_CALLS - 1,
-  ))
-
-test('a topic that a client has created before its level is not trusted, and holds the upgrade up', () =>
-  play(
-    async cluster => {
-      cluster.levels = OWN_LEVELS
-      for (const nodeId of NODES) {
-        await cluster.brokers.get(nodeId)!.close()
-        await cluster.start(nodeId)
-      }
-      await cluster.brokers.get(1)!.context.topicCreation.createOnUse(TOPIC) // as an older build would
-      await expect(machineOf(cluster, 1)).rejects.toThrow('loggerhead cluster upgrade')
-      const clusters = Array.from(cluster.brokers.values(), ({ context }) => context.cluster)
-      const upgrade = () => clusters.find(one => one.isController)!.admin.raiseLevel(OWN_LEVELS.newest, false)
-      await expect(upgrade()).rejects.toThrow('use the topic name __notes themselves')
-      await cluster.deleteTopic(TOPIC)
-      await upgrade()
-      await (await machineOf(cluster, 1)).add('a')
-    },
-    {},
-    FeatureLevel.NUMBERED_CALLS - 1,
   ))
 
 test.each([

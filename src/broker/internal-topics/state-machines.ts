@@ -14,7 +14,6 @@ import type { PartitionReplicatedLog } from '../../cluster/partitions/partition-
 import { KafkaError } from '../../protocol/errors.ts'
 import type { StateMachine } from './internal-topic.ts'
 import type { InternalTopics, TopicOwner } from './internal-topics.ts'
-import { levelOf } from './topic-table.ts'
 
 export interface StateMachinesOptions {
   readonly internalTopics: InternalTopics
@@ -72,9 +71,7 @@ export class StateMachines implements TopicOwner {
   }
 
   lead(partition: Partition): void {
-    const { internalTopics, cluster } = this.#options
-    const isOurs = cluster.metadata.featureLevel >= levelOf(internalTopics.find(partition.topic)!)
-    if (isOurs && !this.#isClosed) this.#tellRole(this.#entryOf(partition))
+    if (!this.#isClosed) this.#tellRole(this.#entryOf(partition))
   }
 
   follow(partition: Partition): void {

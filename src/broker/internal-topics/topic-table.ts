@@ -2,7 +2,7 @@
 import { assert } from '../../base/assert.ts'
 import type { ClusterOptions } from '../../cluster/cluster-options.ts'
 import { reservedNameOf } from '../../cluster/controller/level-change.ts'
-import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
+import { OWN_LEVELS } from '../../cluster/metadata/feature-level.ts'
 import { mayGrowWithVoters, SCHEMAS_TOPIC } from '../../protocol/internal/topic-names.ts'
 import type { Config } from '../settings/load.ts'
 import { BROKER_TOPICS, growsLikeOffsets } from './broker-topics.ts'
@@ -28,13 +28,6 @@ export function findInternal(table: TopicTable, name: string): InternalTopic | u
   return name.startsWith('__') ? table.get(reservedNameOf(name, table)) : undefined
 }
 
-/**
- * Returns the feature level from which on a topic is that of its owner. Before, a user may have created it.
- */
-export function levelOf({ featureLevel }: InternalTopic): number {
-  return featureLevel ?? FeatureLevel.FIRST
-}
-
 /** Returns what the cluster must know of the internal topics. */
 export function clusterTopicsOf(
   table: TopicTable,
@@ -46,7 +39,7 @@ export function clusterTopicsOf(
     growingTopics: [...table.keys(), SCHEMAS_TOPIC].filter(
       name => mayGrowWithVoters(name) && (table.get(name)?.growsWithVoters ?? growsLikeOffsets)(config),
     ),
-    reservedTopics: new Map(topics.map(topic => [topic.name, levelOf(topic)])),
+    reservedTopics: new Map(topics.map(topic => [topic.name, OWN_LEVELS.oldest])),
   }
 }
 

@@ -58,7 +58,6 @@ export class ClusterRegionNetwork implements RegionNetwork {
       return await this.#cluster.peers.call(leaderId, PeerMethod.CALL_REGION, body, timeoutMs)
     } catch (error) {
       const code = errorCodeOf(error)
-      if (code === ErrorCode.UNSUPPORTED_VERSION) throw new KvError('REGIONS_NEED_UPGRADE')
       throw new KvError(
         code === ErrorCode.NOT_COORDINATOR || code === ErrorCode.NOT_CONTROLLER ? 'NO_LEADER' : 'TIMED_OUT',
       )

@@ -10,7 +10,6 @@ import { isError } from '../../base/built-ins.ts'
 import type { Timer } from '../../base/clock.ts'
 import { CorruptionError } from '../../base/disk.ts'
 import { TurnQueue } from '../../base/turn-queue.ts'
-import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { readCommitted } from '../../cluster/partitions/committed-records.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { PartitionReplicatedLog } from '../../cluster/partitions/partition-replicated-log.ts'
@@ -84,8 +83,6 @@ export class RegionReplicas {
   open(partition: Partition): void {
     const { index } = partition
     if (this.#isClosed || partition.log.isClosed || this.#replicas.get(index)?.partition === partition) return
-    // Before that level, a user may have had a topic of this name.
-    if (this.#options.cluster.metadata.featureLevel < FeatureLevel.REGIONS) return
     this.leave(index)
     const { internalTopics, regions } = this.#options
     const jump = async () => (regions.isSplit ? regions.forgetPast() : undefined)

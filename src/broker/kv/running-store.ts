@@ -243,13 +243,11 @@ export class RunningStore implements KvNode {
       const region = await Region.open({ ...options, onFailed }, signal)
       this.#syncLater(engine)
       const space = this.#watchSpace(region, partition)
-      const featureLevel = () => cluster.metadata.featureLevel
       const regions = this.#openRegions({
         root: region,
         rootLog: options.log,
         rootHasRoom: bytes => space.add(bytes),
         rootShares: space.shares,
-        featureLevel,
       })
       const store = new KvStore({
         ...this.#options,
@@ -257,7 +255,6 @@ export class RunningStore implements KvNode {
         regions,
         limits: this.#limits,
         space,
-        featureLevel,
       })
       const replica = replicaOf(store, partition, this.#options)
       region.observe(this.activity)
@@ -279,9 +276,7 @@ export class RunningStore implements KvNode {
     return retentionOf(config) && new AutoCompaction({ store, clock, retention, holds: this.holds })
   }
 
-  #openRegions(
-    root: Pick<RegionsOptions, 'root' | 'rootLog' | 'rootHasRoom' | 'rootShares' | 'featureLevel'>,
-  ): Regions {
+  #openRegions(root: Pick<RegionsOptions, 'root' | 'rootLog' | 'rootHasRoom' | 'rootShares'>): Regions {
     const { network, activity } = this
     const isAutomatic = this.#options.config.value('loggerhead.kv.regions') === 'auto'
     const regions = new Regions({ ...this.#options, ...root, network, isAutomatic })

@@ -10,7 +10,6 @@ import type { Logger } from '../../base/logger.ts'
 import type { Random } from '../../base/random.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { PeerMethod } from '../../cluster/links/peer-methods.ts'
-import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import {
   AccessCommand,
   decideAccess,
@@ -96,10 +95,6 @@ export class StoreAccounts implements Accounts {
 
   get access(): StoreAccess {
     return this.#options.cluster.metadata.storeAccess
-  }
-
-  get hasUserSessions(): boolean {
-    return this.#options.cluster.metadata.featureLevel >= FeatureLevel.USER_SESSIONS
   }
 
   get changes(): number {

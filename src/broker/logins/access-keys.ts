@@ -7,7 +7,6 @@
  * - A secret leaves the broker once, in the response that creates its key.
  */
 
-import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { ACCESS_KEY_TYPE, type AccessKey, secretOfKey } from '../../security/access-keys.ts'
 import { Operation } from '../../security/acl.ts'
@@ -65,7 +64,6 @@ export async function createAccessKey(
   if (user.length > NAME_LENGTH_MAX) throw new KafkaError('INVALID_REQUEST')
   if (!secret) throw new KafkaError('DELEGATION_TOKEN_AUTH_DISABLED')
   await cluster.admin.changeAccess(() => {
-    cluster.metadata.requireLevel(FeatureLevel.OBJECTS)
     // The user may have been deleted while this change has waited for its turn.
     if (cluster.metadata.credentials.isRevoked(caller.session))
       throw new KafkaError('CLUSTER_AUTHORIZATION_FAILED')

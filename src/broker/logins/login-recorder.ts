@@ -35,7 +35,6 @@ export function openSignedLogins(
   })
 
   async function record(request: Request, timeoutMs: number): Promise<void> {
-    metadata.requireLevel(PeerMethod.RECORD_LOGIN.level)
     const body = Buffer.from(JSON.stringify(request))
     const deadline = clock.mono() + timeoutMs
     const late = () => new KafkaError('REQUEST_TIMED_OUT', 'the controller does not answer')

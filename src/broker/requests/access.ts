@@ -16,7 +16,6 @@ import type { Authorizer, Principal } from '../../security/authorizer.ts'
 interface GuardedTopic {
   readonly clients: 'as in Kafka' | 'administrators'
   readonly isBlobLog?: boolean
-  readonly featureLevel?: number
 }
 
 /** The part of a request's context that tells who wants something. */
@@ -68,10 +67,9 @@ function holdsBrokerState({ broker }: Pick<Asking, 'broker'>, topic: string): bo
   return topic === SCHEMAS_TOPIC || broker.internalTopics.find(topic) !== undefined
 }
 
-/** Returns whether a name is that of a blob log's topic. Below its feature level, a user may own the name. */
-export function isBlobLog({ internalTopics, cluster }: Asking['broker'], name: string): boolean {
-  const topic = internalTopics.find(name)
-  return topic?.isBlobLog === true && cluster.metadata.featureLevel >= topic.featureLevel!
+/** Returns whether a name is that of a blob log's topic. */
+export function isBlobLog({ internalTopics }: Asking['broker'], name: string): boolean {
+  return internalTopics.find(name)?.isBlobLog === true
 }
 
 /** Returns the topic in the name of a group or transactional id such as `__bucket.photos:events`. */
@@ -131,12 +129,11 @@ function isGuarded({ broker }: Pick<Asking, 'broker'>, topic: string): boolean {
  * Without access rules, the address of a service's port may be its only protection.
  */
 function guardedOperationsOf(asking: Asking, topic: string): number {
-  const { authorizer, cluster, internalTopics } = asking.broker
+  const { authorizer, cluster } = asking.broker
   if (authorizer) return isAllowedOnCluster(asking, Operation.ALTER) ? ~HARMLESS : 0
   if (cluster.metadata.storeAccess.isEnabled && !isBlobLog(asking.broker, topic)) return 0
-  const isOfUser = cluster.metadata.featureLevel < (internalTopics.find(topic)!.featureLevel ?? 0)
   const host = asking.session.clientHost.replace(/^\//, '')
-  return isOfUser || isLoopbackIp(canonicalIp(host) ?? host) ? ~HARMLESS : ~HARMLESS & ~ONLY_LOCAL
+  return isLoopbackIp(canonicalIp(host) ?? host) ? ~HARMLESS : ~HARMLESS & ~ONLY_LOCAL
 }
 
 /**

@@ -2,19 +2,17 @@
  * Lists the features of the cluster and their levels for ApiVersions, and checks them for UpdateFeatures.
  *
  * - `loggerhead.version` is our own feature level (`cluster/metadata/feature-level`), which a person can
- * raise.
+ *   raise.
  * - `metadata.version` says which release of Apache Kafka the cluster behaves like. Kafka's tools display it
  *   as a release. It has one level, so there is nothing to raise.
- *
- * - `transaction.version` tells producers that the epoch grows with every transaction (KIP-890). It is there
- *   as soon as our own level allows transactions.
+ * - `transaction.version` tells producers that the epoch grows with every transaction (KIP-890).
  * - `group.version` and `streams.version` tell of consumer groups (KIP-848) and streams groups (KIP-1071).
  * - `share.version` 2 tells of share groups (KIP-932) with dead letters (KIP-1191).
  *
  * Our level is a feature of its own, because the levels of Kafka have other meanings.
  */
 import type { Cluster } from '../../cluster/cluster.ts'
-import { FeatureLevel, LEVEL_FEATURE } from '../../cluster/metadata/feature-level.ts'
+import { LEVEL_FEATURE } from '../../cluster/metadata/feature-level.ts'
 
 /** The level of `metadata.version` in Kafka 4.4, where it is called 4.4-IV2. */
 const METADATA_LEVEL = 33
@@ -29,15 +27,13 @@ interface Feature {
 
 function featuresIn({ levels, metadata }: Cluster): readonly Feature[] {
   const { oldest: minVersion, newest: maxVersion } = levels
-  const { featureLevel } = metadata
-  const hasTransactions = featureLevel >= FeatureLevel.TRANSACTIONS
-  const hasGroupProtocols = featureLevel >= FeatureLevel.GROUP_PROTOCOLS
   return [
     fixed('metadata.version', METADATA_LEVEL),
-    { name: LEVEL_FEATURE, minVersion, maxVersion, finalized: featureLevel },
-    ...(hasTransactions ? [fixed('transaction.version', TRANSACTION_LEVEL)] : []),
-    ...(hasGroupProtocols ? [fixed('group.version', 1), fixed('streams.version', 1)] : []),
-    ...(featureLevel >= FeatureLevel.SHARE_GROUPS ? [fixed('share.version', 2)] : []),
+    { name: LEVEL_FEATURE, minVersion, maxVersion, finalized: metadata.featureLevel },
+    fixed('transaction.version', TRANSACTION_LEVEL),
+    fixed('group.version', 1),
+    fixed('streams.version', 1),
+    fixed('share.version', 2),
   ]
 }
 

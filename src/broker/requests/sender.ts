@@ -4,8 +4,8 @@
  * Only the internal principal is above the access rules. Nothing else makes a request internal, whatever its
  * user or listener is called, and no client can become that principal.
  *
- * Between brokers, an empty listener name means the internal principal. Older builds write it so. The
- * two functions of this file are the only ones that know it.
+ * Between brokers, an empty listener name means the internal principal. The two functions of this file are
+ * the only ones that know it.
  */
 
 import { assert } from '../../base/assert.ts'

@@ -20,7 +20,6 @@ import { Place, requireOffsets } from '../../client/offsets.ts'
 import { Producer, type ProducerOptions } from '../../client/producer.ts'
 import { Reader } from '../../client/reader.ts'
 import { createTopics } from '../../client/topics.ts'
-import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { AssignReplicasToDirs } from '../../protocol/messages/assign-replicas-to-dirs.ts'
 import { CreateDelegationToken } from '../../protocol/messages/create-delegation-token.ts'
@@ -437,14 +436,6 @@ test('a client works on a broker that runs alone, with TLS on a port that the sy
   await produce(client, ['a'])
   expect(await read(client, 1)).toEqual(['a'])
 })
-
-test('below its feature level, the caller learns the remedy', () =>
-  SimulatedCluster.play(
-    cluster => expect(clientOn(cluster, 1)).rejects.toThrow('run: loggerhead cluster upgrade'),
-    {},
-    1,
-    { oldest: 1, newest: FeatureLevel.NUMBERED_CALLS - 1 },
-  ))
 
 test("the serving broker ends a long poll when the client's broker is lost", () =>
   play(async cluster => {

@@ -13,7 +13,6 @@
 import type { Network } from '../../base/network.ts'
 import { ConnectionError } from '../../client/connection-error.ts'
 import { KafkaClient } from '../../client/kafka-client.ts'
-import { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { type ReceivedHeader, readRequestHeader } from '../../protocol/header.ts'
 import { Inflater } from '../../protocol/inflater.ts'
@@ -61,8 +60,6 @@ export class ServiceClients {
 
   create({ user, userId, host }: Principal, options: ServiceClientOptions): KafkaClient {
     const { cluster, users, clock, random } = this.#context
-    const { metadata } = cluster
-    if (cluster.quorum) metadata.requireLevel(PeerMethod.SERVE_CLIENT.level)
     const identity = { user, userId: userId ?? users.idOf(user) }
     const isRevoked = () => users.hasEnded(identity)
     const client = {

@@ -19,7 +19,6 @@ import { findGroupSetting, parseGroupSettings } from './group-settings.ts'
 import { findDynamicSetting, type IgnoredSettings, isDynamic, type SettingsInForce } from './in-force.ts'
 import { findMeantSetting, withoutListener } from './listener-settings.ts'
 import { findUnknownLogDirs } from './load.ts'
-import { requireEnforceable } from './schema-settings.ts'
 import { itemsOf, refusalOf, type Setting } from './setting.ts'
 import { findTierDefaultProblems, requireTierRules } from './tiering/topic-rules.ts'
 import { findTopicSetting, parseTopicSettings, requireCompaction } from './topic-settings.ts'
@@ -180,8 +179,8 @@ export class ConfigAlterations {
     requireCompaction(name, overrides)
     const present = cluster.metadata.configsOf(ConfigResource.TOPIC, name)
     this.#options.protection.requireEffective(name, overrides, present)
-    requireTierRules({ name, present, wanted: overrides }, settings, cluster.metadata)
-    return requireEnforceable(overrides, cluster.metadata)
+    requireTierRules({ name, present, wanted: overrides }, settings)
+    return overrides
   }
 
   #parseBroker(name: string, wanted: Settings): Settings {

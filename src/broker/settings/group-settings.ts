@@ -8,9 +8,7 @@
  */
 
 import type { HostProcess } from '../../base/host-process.ts'
-import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { ConfigResource, type Metadata } from '../../cluster/metadata/metadata.ts'
-import type { GroupType } from '../../coordinator/groups/group.ts'
 import { GROUP_SETTINGS, type GroupSettings } from '../../coordinator/groups/group-settings.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { SettingsAgreement } from './agreement.ts'
@@ -132,14 +130,6 @@ function refuse(why: string): never {
  */
 const DEV_STRAGGLER_MS = 5
 
-/** The feature level that each type of group needs. */
-export const GROUP_LEVELS: Readonly<Record<GroupType, number>> = {
-  classic: FeatureLevel.FIRST,
-  consumer: FeatureLevel.GROUP_PROTOCOLS,
-  share: FeatureLevel.SHARE_GROUPS,
-  streams: FeatureLevel.GROUP_PROTOCOLS,
-}
-
 /** Returns the settings of the group coordinator. `settings` are the broker's present ones. */
 export function coordinatorSettingsOf(parts: {
   config: Config
@@ -172,7 +162,6 @@ export function coordinatorSettingsOf(parts: {
         : Math.min(config.value(MEMORY), Math.floor(parts.host.heapBytesMax / 4)),
     onLimit: limit => limitHits.note(limit),
     onRebalanced: (type, ms) => rebalances.note(type, ms),
-    allowsType: type => metadata.featureLevel >= GROUP_LEVELS[type],
     consumerAssignors: assignors.length > 0 ? assignors : GROUP_SETTINGS.consumerAssignors,
     migrationPolicy: config
       .value('group.consumer.migration.policy')

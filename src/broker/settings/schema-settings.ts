@@ -3,8 +3,6 @@
  * Confluent's and Redpanda's, so that existing scripts work. Apache Kafka has none of them, so
  * DescribeConfigs lists only those that a topic has set.
  */
-import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
-import type { Metadata } from '../../cluster/metadata/metadata.ts'
 import { boolean, string } from './setting.ts'
 
 /** The subject under which the schema of a key or a value must be registered. */
@@ -43,15 +41,6 @@ export const schemaSettings = {
 
 export function isSchemaSetting(name: string): name is keyof typeof schemaSettings {
   return Object.hasOwn(schemaSettings, name)
-}
-
-/** Returns the settings of a topic. Throws if an older broker of the cluster would ignore some of them. */
-export function requireEnforceable<Overrides extends ReadonlyMap<string, string>>(
-  overrides: Overrides,
-  metadata: Pick<Metadata, 'requireLevel'>,
-): Overrides {
-  if ([...overrides.keys()].some(isSchemaSetting)) metadata.requireLevel(FeatureLevel.SCHEMAS)
-  return overrides
 }
 
 /** Returns what a topic demands, or undefined if nothing. `overrides` are its own settings. */

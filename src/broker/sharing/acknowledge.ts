@@ -1,6 +1,5 @@
 /** The parts that ShareFetch and ShareAcknowledge have in common: the session, and the acknowledgements. */
 
-import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import {
   type AcknowledgementBatch,
@@ -71,7 +70,6 @@ export const NO_ERROR: WireError = { errorCode: ErrorCode.NONE, errorMessage: nu
 
 /** Returns the group and the member of a request. Throws unless the client may read for that group. */
 export function requireSender({ groupId, memberId }: ShareRequest, context: ShareContext): Sender {
-  context.broker.cluster.metadata.requireLevel(FeatureLevel.SHARE_GROUPS)
   if (!groupId) throw new KafkaError('INVALID_REQUEST', 'The groupId is empty.')
   requireGroupRight(groupId, context)
   requireValidMemberId(memberId)

@@ -1,6 +1,5 @@
 /** Serves the five APIs of the share coordinator. Their messages differ only in the fields of a partition. */
 
-import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { requireStorable } from '../../coordinator/groups/heartbeat/record-format.ts'
 import type { InputOf, ShareMethod } from '../../coordinator/share-coordinator.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
@@ -29,7 +28,6 @@ export async function serveStates<M extends ShareMethod, Blank extends object>(
   const serve = async (topicId: string, input: InputOf<M> & { readonly partition: number }) => {
     const { partition } = input
     try {
-      broker.cluster.metadata.requireLevel(FeatureLevel.SHARE_GROUPS)
       requireStorable('group', [groupId])
       if (groupId === '' || partition < 0) throw new KafkaError('INVALID_REQUEST')
       const output = await broker.sharing.coordinator.serve(method, { groupId, topicId, partition }, input)

@@ -8,7 +8,6 @@
  * forgotten.
  */
 
-import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { ConfigResource, goalOf } from '../../cluster/metadata/metadata.ts'
 import { LATEST } from '../../cluster/partitions/offset-lookup.ts'
 import { NO_START } from '../../coordinator/delivery/state-batches.ts'
@@ -225,7 +224,7 @@ async function addSettings(
 
 async function addSchemas(snapshot: ClusterSnapshot, broker: TieringContext): Promise<void> {
   if (!broker.cluster.metadata.findTopic(SCHEMAS_TOPIC)) return
-  const topic = { name: SCHEMAS_TOPIC, featureLevel: FeatureLevel.SCHEMAS, configs: {} }
+  const topic = { name: SCHEMAS_TOPIC, configs: {} }
   const log = new PartitionSharedLog(topic, broker, () => Promise.reject(new Error('it serves no calls')))
   const { topicId, offset: end } = (await log.readIndex()) ?? { topicId: '', offset: 0 }
   const newest = new Map<string, string>()

@@ -17,7 +17,6 @@ import { type Clock, type Timer, withinTime } from '../../base/clock.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { FindTransactions, FoundTransactions } from '../../cluster/links/peer-messages.ts'
 import { PeerMethod } from '../../cluster/links/peer-methods.ts'
-import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { CoordinatorLogger } from '../../coordinator/coordinator-logger.ts'
 import type { TransactionCoordinator } from '../../coordinator/transaction-coordinator.ts'
@@ -81,7 +80,6 @@ export class HangingTransactions {
 
   async #search(): Promise<void> {
     const { cluster, participants } = this.#options
-    if (cluster.hasOthers && cluster.metadata.featureLevel < FeatureLevel.HANGING_TRANSACTIONS) return
     const all = openTransactionsIn(cluster.partitions)
     while (!this.#isClosed) {
       const open = takeFrom(all, QUESTION_SIZE)

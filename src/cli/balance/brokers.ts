@@ -7,7 +7,7 @@ import { readFeature } from '../../client/admin/features.ts'
 import type { ClusterNode } from '../../client/cluster-nodes.ts'
 import type { KafkaClient } from '../../client/kafka-client.ts'
 import type { Broker } from '../../cluster/balance/layout.ts'
-import { FeatureLevel, LEVEL_FEATURE } from '../../cluster/metadata/feature-level.ts'
+import { LEVEL_FEATURE } from '../../cluster/metadata/feature-level.ts'
 import { type BrokerList, DRAINED_BROKERS } from '../../cluster/metadata/metadata.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 
@@ -23,10 +23,10 @@ export function locate(client: KafkaClient, nodes: readonly ClusterNode[]): Prom
   return Promise.all(nodes.map(locateOne))
 }
 
-/** Returns the brokers that shall have no replicas. Returns undefined if the cluster has no balancer. */
+/** Returns the brokers that shall have no replicas. Returns undefined for Kafka, which has no balancer. */
 export async function readDrained(client: KafkaClient): Promise<number[] | undefined> {
   const { level } = await client.retry(() => readFeature(client, LEVEL_FEATURE))
-  return level < FeatureLevel.BALANCER ? undefined : readList(client, DRAINED_BROKERS)
+  return level === 0 ? undefined : readList(client, DRAINED_BROKERS)
 }
 
 /** Returns the ids in a list, as one broker knows them. The default is the controller. */

@@ -9,13 +9,13 @@ import { configOf } from '../../embedded/broker-options.ts'
 import { upgradeCluster } from './upgrade.ts'
 
 test.each([
-  { isWanted: false, level: NEWEST_LEVEL - 1 },
-  { isWanted: true, level: NEWEST_LEVEL },
+  { isWanted: false, level: NEWEST_LEVEL },
+  { isWanted: true, level: NEWEST_LEVEL + 1 },
 ])('the folder of an older build gets level $level if wanted is $isWanted', async ({ isWanted, level }) => {
   const config = configOf({ dataDir: '/data', config: { listeners: 'PLAINTEXT://127.0.0.1:0' } })
   const options = { ...nodeWorld(), disk: new MemoryDisk(), config, logger: silentLogger }
-  await (await startBroker({ ...options, levels: { ...OWN_LEVELS, newest: NEWEST_LEVEL - 1 } })).close()
-  const broker = await startBroker(options)
+  await (await startBroker(options)).close()
+  const broker = await startBroker({ ...options, levels: { ...OWN_LEVELS, newest: NEWEST_LEVEL + 1 } })
   onTestFinished(() => broker.close())
   const { cluster } = broker.context
   const clock = new ManualClock()

@@ -13,7 +13,6 @@ const REASONS: Readonly<Record<number, string>> = {
     'with logins or access rules, keys need a secret: set delegation.token.secret.key on all nodes',
   [ErrorCode.DELEGATION_TOKEN_NOT_FOUND]: 'there is no such access key that this user may delete',
   [ErrorCode.POLICY_VIOLATION]: 'the user or the cluster has too many access keys: delete some',
-  [ErrorCode.UNSUPPORTED_VERSION]: 'access keys need a higher feature level: run loggerhead cluster upgrade',
 }
 
 /** Without a user, the key is for the one who has logged in. */

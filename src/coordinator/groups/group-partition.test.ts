@@ -4,9 +4,7 @@ import { committed, fetchRequest, openCoordinator } from '../../../test/support/
 import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { openStateEngine } from '../../../test/support/state-engine.ts'
 import { KafkaError } from '../../protocol/errors.ts'
-import { groupRecords } from '../../protocol/internal/coordinator-records.ts'
 import { openMemoryEngine } from '../../storage/engine/memory-engine.ts'
-import { recordOf } from './heartbeat/record-format.ts'
 
 const DAY_MS = 86_400_000
 
@@ -88,41 +86,6 @@ describe('loading', () => {
   test('reads an assignment with more partitions than a request may have', async () => {
     const script = await scriptAfter('topic t 51000', 'consumer a topics=t', 'failover')
     expect([script.warnings, script.group?.state]).toEqual([[], 'Stable'])
-  })
-
-  test('hides a share group until the feature level allows it', async () => {
-    const script = await scriptAfter()
-    await script.log.append([
-      { ...recordOf(groupRecords.shareGroupMetadata.number, ['g'], Buffer.alloc(15)), timestamp: 0 },
-    ])
-    script.hasNewProtocols = false
-    expect(await script.run('failover', 'describe')).toEqual(['no group'])
-    script.hasNewProtocols = true
-    script.coordinator.onLevelRaised()
-    expect(await script.run('describe')).toEqual(['share group, Empty, epoch 1'])
-  })
-
-  test('leaves a consumer group alone until the feature level allows it', async () => {
-    const script = await scriptAfter('consumer a topics=t', 'commit a t0')
-    const { endOffset } = script.log
-    script.hasNewProtocols = false
-    expect(await script.run('failover', 'advance 60000', 'describe')).toEqual([
-      'classic group, Empty, epoch 0',
-    ])
-    expect(script.log.endOffset).toBe(endOffset)
-    script.hasNewProtocols = true
-    script.coordinator.onLevelRaised()
-    expect(await script.run('describe')).toEqual(['consumer group, Stable, epoch 2, a [t0 t1]'])
-  })
-
-  test('deletes such a group at that level if classic members have taken its id', async () => {
-    const script = await scriptAfter('consumer a topics=t')
-    script.hasNewProtocols = false
-    await script.run('failover', 'classic b topics=t', 'advance 1')
-    script.hasNewProtocols = true
-    script.coordinator.onLevelRaised()
-    const classic = 'classic group, Stable, epoch 1, b [t0 t1]'
-    expect(await script.run('describe', 'failover', 'describe')).toEqual([classic, classic])
   })
 })
 

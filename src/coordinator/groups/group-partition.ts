@@ -35,11 +35,10 @@ import { footprintOf, GROUP_BYTES } from './group-memory.ts'
 import type { GroupSettings } from './group-settings.ts'
 import type { GroupStore } from './group-store.ts'
 import { type GroupWorld, HeartbeatGroup } from './heartbeat/heartbeat-group.ts'
-import type { StoredRecord } from './heartbeat/record-format.ts'
 import { pendingBytesOf } from './pending-offsets.ts'
 import type { RebalanceHistory } from './rebalances/history.ts'
 import { groupRecord } from './record-codec.ts'
-import { groupTypeOf, restoreGroups } from './restore.ts'
+import { restoreGroups } from './restore.ts'
 import { ShareGroup } from './share/share-group.ts'
 import { type ShareStateCalls, ShareStates } from './share/share-states.ts'
 
@@ -65,8 +64,6 @@ export class GroupPartition implements PartitionCoordinator {
   readonly #rebalances: RebalanceHistory
   readonly #countGroups: () => number
   readonly #groups = new LongKeyMap<GroupEntry>()
-  /** The records of groups whose type the cluster's feature level does not allow yet, by group id. */
-  readonly #dormant = new LongKeyMap<readonly StoredRecord[]>()
   readonly #parked = new Map<number, Parked>()
   #lastRequestId = 0
   #isDropped = false
@@ -88,32 +85,8 @@ export class GroupPartition implements PartitionCoordinator {
   async load(): Promise<void> {
     const budget = new TurnBudget(this.#context.clock)
     for (const [groupId, records] of await this.store.groups()) {
-      // An older broker would take over as the coordinator, and see only the records that it knows.
-      const allowed = records.filter(record => this.#allows(record))
-      const isKept = (record: StoredRecord) => groupTypeOf(record) === 'classic' || !this.#allows(record)
-      if (allowed.length < records.length) this.#dormant.set(groupId, records.filter(isKept))
-      // A share group has no offsets, for which its id would need a group meanwhile.
-      const isHidden = allowed.length === 0 && records.some(record => groupTypeOf(record) === 'share')
-      if (!isHidden) this.#restore(restoreGroups(groupId, allowed, this.world))
+      this.#restore(restoreGroups(groupId, records, this.world))
       if (records.length > 0) await budget.pause()
-    }
-    this.onLevelRaised()
-  }
-
-  /** Restores the groups that had to wait for the feature level, unless their ids are in other use by now. */
-  onLevelRaised(): void {
-    for (const [groupId, records] of this.#dormant) {
-      if (!records.every(record => this.#allows(record))) continue
-      this.#dormant.delete(groupId)
-      const groups = restoreGroups(groupId, records, this.world)
-      const entry = this.#groups.get(groupId)
-      const isFree = groups[0].type === 'share' ? !entry : entry && !entry.group.isInUse
-      if (groups[0].type !== 'classic' && isFree) this.#restore(groups)
-      else
-        this.#save(
-          entry,
-          groups.flatMap(group => (group.type === 'classic' ? [] : group.tombstones())),
-        )
     }
   }
 
@@ -385,10 +358,6 @@ export class GroupPartition implements PartitionCoordinator {
     }
   }
 
-  #allows(record: StoredRecord): boolean {
-    return this.settings.allowsType(groupTypeOf(record))
-  }
-
   #add(group: Group): GroupEntry {
     const entry = new GroupEntry(group, this)
     this.#groups.set(group.id, entry)
@@ -439,8 +408,7 @@ export class GroupPartition implements PartitionCoordinator {
 
   /** Keeps the first of the groups that one id has records for, and deletes the others. */
   #restore([group, ...outdated]: [Group, ...Group[]]): void {
-    const entry = this.#groups.get(group.id) ?? this.#add(group)
-    entry.group = group
+    const entry = this.#add(group)
     this.#track(entry)
     // When Kafka loads a tombstone, it deletes the group with this id, whatever its type.
     if (outdated.length > 0)

@@ -2,7 +2,7 @@
  * Settings of the group coordinator, with Kafka's names in camelCase and Kafka's defaults.
  *
  * The intended differences from Kafka: the size of a group is limited by default, heartbeats and assignments
- * come sooner (decision 79), and the settings from `groupsMax` to `allowsType` do not exist in Kafka.
+ * come sooner (decision 79), and the settings from `groupsMax` to `onRebalanced` do not exist in Kafka.
  */
 import type { GroupType } from './group.ts'
 
@@ -32,8 +32,6 @@ export interface GroupSettings {
   onLimit: (limit: GroupLimit) => void
   /** Called when a group is stable again, with the time since it last was. */
   onRebalanced: (type: GroupType, ms: number) => void
-  /** Returns whether the cluster's feature level allows a type of group. */
-  allowsType: (type: GroupType) => boolean
   /** The assignors that members of consumer groups may ask for. The first one is the default. */
   consumerAssignors: readonly string[]
   /** In which directions a group with members may be converted between classic and consumer. */
@@ -114,7 +112,6 @@ export const GROUP_SETTINGS: Readonly<GroupSettings> = {
   batchBytesMax: 1_048_588,
   onLimit: () => {},
   onRebalanced: () => {},
-  allowsType: () => true,
   consumerAssignors: ['uniform', 'range'],
   migrationPolicy: 'bidirectional',
   consumerSettingsOf: () => HEARTBEAT_SETTINGS,

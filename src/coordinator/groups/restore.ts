@@ -24,7 +24,7 @@ const TYPES: ReadonlyMap<number, GroupType> = new Map(
   }),
 )
 
-export function groupTypeOf({ type }: StoredRecord): GroupType {
+function groupTypeOf({ type }: StoredRecord): GroupType {
   return TYPES.get(type)!
 }
 

@@ -17,8 +17,6 @@ export interface Accounts {
   readonly needsLogin: boolean
   /** Whether every user may use all keys, until somebody enables authentication in the store. */
   readonly sharesKeys: boolean
-  /** Whether all brokers of the cluster can give each user sessions of its own. */
-  readonly hasUserSessions: boolean
   /** Whether the broker's settings protect users and roles, although keys may be open to everyone. */
   readonly protectsUsers: boolean
   /** Like `needsLogin`, for a client at an address. */

@@ -65,9 +65,7 @@ const Command = {
   session: message(5, Session),
   checkpoint: message(6, CheckpointPart),
   alarm: message(7, AlarmChange),
-  /**
-   * The last feature level that has changed the rules of transactions, if the cluster has it; otherwise 0.
-   */
+  /** The feature level whose rules the transaction follows. `encodeCommand` sets it. */
   level: int64(8),
   /** The user towards whose share the puts count. */
   owner: string(9),
@@ -80,8 +78,22 @@ const Command = {
 export type Command = DecodedMessage<typeof Command>
 export type NewCommand = EncodableMessage<typeof Command>
 
+/** The last feature level that changed the rules of transactions. */
+const TRANSACTION_RULES_LEVEL = 8
+
 export function encodeCommand(command: NewCommand): Buffer {
-  return encodeMessage(Command, command)
+  return encodeMessage(Command, command.txn ? { level: TRANSACTION_RULES_LEVEL, ...command } : command)
+}
+
+/**
+ * Throws if a transaction follows older rules, by which it may have had another outcome. `decodeCommand`
+ * accepts it, because a replica reads past such commands on its way to a checkpoint.
+ */
+export function requireCurrentRules(level: number): void {
+  if (level >= TRANSACTION_RULES_LEVEL) return
+  const remedy =
+    'run loggerhead kv snapshot save with the previous version, and restore it into a new cluster'
+  throw new Error(`its log has a transaction that is too old for this version to apply; ${remedy}`)
 }
 
 /** Throws if this build does not know the command. */

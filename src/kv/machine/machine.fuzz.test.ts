@@ -5,7 +5,6 @@ import { keyOf, MemoryStore } from '../../../test/support/memory-store.ts'
 import { seed } from '../../../test/support/seeds.ts'
 import { storeLimits } from '../../../test/support/store-limits.ts'
 import { SeededRandom } from '../../base/random.ts'
-import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { decodeMessage, encodeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { openMemoryEngine } from '../../storage/engine/memory-engine.ts'
 import { KvError } from '../errors.ts'
@@ -68,8 +67,8 @@ test(`a command is refused before it is written, or can be applied (LOGGERHEAD_S
   const limits = storeLimits({ operations: 128 })
   for (let i = 0; i < COMMANDS; i++) {
     const command: NewCommand = one([
-      { txn: transaction(), level: FeatureLevel.LARGE_KV_TRANSACTIONS },
-      { txn: transaction(), level: FeatureLevel.LARGE_KV_TRANSACTIONS },
+      { txn: transaction() },
+      { txn: transaction() },
       { txn: transaction() },
       { grant: { lease: lease(), ttl: number() } },
       { revoke: { lease: lease() } },
@@ -96,14 +95,13 @@ test(`a command is refused before it is written, or can be applied (LOGGERHEAD_S
   expect(machine.revision).toBeGreaterThan(COMMANDS / 40)
 })
 
-/** The older rules keep everything in memory, and are simple. So they are the model for the newer ones. */
-test(`large transactions have the same results at all feature levels (LOGGERHEAD_SEED=${seed})`, {
+test(`large transactions have the same results if they are interrupted (LOGGERHEAD_SEED=${seed})`, {
   tags: 'system',
 }, async () => {
-  const older = await MemoryStore.open({ level: FeatureLevel.LARGE_KV_TRANSACTIONS - 1 })
+  const steady = await MemoryStore.open()
   const engine = openMemoryEngine()
-  let newer = await MemoryStore.open({ engine })
-  const stores = () => [older, newer]
+  let crashing = await MemoryStore.open({ engine })
+  const stores = () => [steady, crashing]
   for (const { store } of stores()) await store.propose({ grant: { lease: 1n, ttl: 60 } })
   for (let sequence = 1; sequence <= COMMANDS / 10; sequence++) {
     if (sequence % 8 === 1) {
@@ -121,17 +119,17 @@ test(`large transactions have the same results at all feature levels (LOGGERHEAD
     const session = { lease: 1n, sequence }
     const resultOf = (memory: MemoryStore) =>
       memory.transact(txn, session).then(one => crc32(encodeMessage(TxnResponse, one)), String)
-    const expected = await resultOf(older)
+    const expected = await resultOf(steady)
     // The process ends after the first part, if there is one. The client then repeats its request.
-    newer.region.machine.onPart = () => {
+    crashing.region.machine.onPart = () => {
       throw new Error('the process ends')
     }
-    const first = await resultOf(newer)
+    const first = await resultOf(crashing)
     if (first === 'KvError: etcdserver: server stopped')
-      newer = await MemoryStore.open({ engine, log: newer.log })
+      crashing = await MemoryStore.open({ engine, log: crashing.log })
     else expect(first).toBe(expected)
-    expect(await resultOf(newer)).toBe(expected)
-    newer.region.machine.onPart = () => {}
+    expect(await resultOf(crashing)).toBe(expected)
+    crashing.region.machine.onPart = () => {}
   }
   const hashesOf = async ({ engine }: MemoryStore) => {
     const hashes: string[] = []
@@ -139,5 +137,5 @@ test(`large transactions have the same results at all feature levels (LOGGERHEAD
       hashes.push(`${key.toString('hex')} ${crc32(value)}`)
     return hashes
   }
-  expect(await hashesOf(newer)).toEqual(await hashesOf(older))
+  expect(await hashesOf(crashing)).toEqual(await hashesOf(steady))
 })

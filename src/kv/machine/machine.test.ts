@@ -43,6 +43,25 @@ async function openMachine() {
   return { machine, apply, put, remove, read }
 }
 
+test.each([0, 7])('a transaction of level %i is refused with a remedy, and is not skipped', async level => {
+  const { machine, put, read } = await openMachine()
+  await put('a', '1')
+  const txn = { success: [{ deleteRange: { key: Buffer.from('a') } }] }
+  const stored = decodeCommand(encodeCommand({ txn, level }))
+  await expect(machine.apply(stored, 1)).rejects.toThrow('loggerhead kv snapshot save')
+  await machine.flush()
+  expect([machine.appliedEnd, await read()]).toEqual([1, ['a=1']])
+})
+
+test('the answer of a session without a user also counts when a user repeats the write', async () => {
+  const { machine, apply } = await openMachine()
+  await apply({ grant: { lease: 1n, ttl: 60 } })
+  const txn = { success: [{ put: { key: Buffer.from('a') } }] }
+  await apply({ txn, session: { lease: 1n, sequence: 1 } })
+  const repeated = await apply({ txn, session: { lease: 1n, sequence: 1, user: 'alice' } })
+  expect([repeated.error, repeated.revision, machine.revision]).toEqual([undefined, 2, 2])
+})
+
 describe('revisions', () => {
   test('grow with each command that changes keys, and with no other', async () => {
     const { machine, apply, put, remove } = await openMachine()
@@ -223,7 +242,7 @@ describe('a deletion of many keys', () => {
   ]
   test.each([
     { what: 'alone', everything },
-    { what: 'in a transaction', everything: { txn: { compare: [isUnchanged], success: steps }, level: 8 } },
+    { what: 'in a transaction', everything: { txn: { compare: [isUnchanged], success: steps } } },
     { what: 'with its lease', everything: { revoke: { lease: 7n } } },
   ])('goes on where it was interrupted $what, and ends in the same state', async ({ everything }) => {
     const [whole, broken] = [await openFull(), await openFull()]
@@ -240,12 +259,5 @@ describe('a deletion of many keys', () => {
     expect(outcome.txn).toEqual(expected.txn)
     const entriesOf = (machine: Machine) => machine.engine.scan({}).take(Number.MAX_SAFE_INTEGER)
     expect(await entriesOf(again)).toEqual(await entriesOf(whole.machine))
-  })
-
-  test('is refused before feature level 8 in a transaction that also does something else', async () => {
-    const { apply, read } = await openFull(10_001)
-    const both = { txn: { success: [all, { put: { key: Buffer.from('x') } }] } }
-    expect(await apply(both)).toMatchObject({ error: 'TOO_MANY_DELETIONS' })
-    expect(await read(0, { limit: 1 })).toHaveLength(1)
   })
 })

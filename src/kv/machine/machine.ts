@@ -16,7 +16,6 @@
  */
 
 import type { CorruptionError } from '../../base/disk.ts'
-import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { completeMessage, decodeStored, encodeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { operationBytes } from '../../storage/engine/operation-sizes.ts'
 import type { KeyValueEngine, Operation } from '../../storage/engine.ts'
@@ -36,14 +35,13 @@ import {
   STATE_KEY,
   sessionRange,
 } from '../mvcc/keys.ts'
-import { LEGACY_PLAN_LIMITS, LegacyTransaction } from '../mvcc/legacy-transaction.ts'
 import { ALL_KEYS, storedSpan } from '../mvcc/spans.ts'
 import { type DeferredRead, Transaction } from '../mvcc/transaction.ts'
-import { PLAN_LIMITS, Planner, requireLease } from '../mvcc/transaction-plan.ts'
+import { Planner, requireLease } from '../mvcc/transaction-plan.ts'
 import { chunksOf, type EngineReader, entriesOf, pastViewAt, type View, viewAt } from '../mvcc/view.ts'
 import { type KvEvent, requireBatchSize, WriteSet } from '../mvcc/write-set.ts'
 import { changeAlarms, checkAlarms, isOutOfSpace } from './alarms.ts'
-import type { Alarm, AlarmChange, Command } from './command.ts'
+import { type Alarm, type AlarmChange, type Command, requireCurrentRules } from './command.ts'
 import { FREE_ANSWER_BYTES } from './cost.ts'
 import type { Effects } from './effects.ts'
 import { MachineSnapshot } from './machine-snapshot.ts'
@@ -224,7 +222,7 @@ export class Machine {
       const { alarms, revision, shard } = revisions
       if (shard) return undefined
       checkAlarms(alarms, { txn })
-      const planner = new Planner(engine, revisions, PLAN_LIMITS)
+      const planner = new Planner(engine, revisions)
       const plan = await planner.plan(txn)
       if (planner.hasWrites) return undefined
       const writeSet = new WriteSet(viewAt(0, engine, revisions), revision + 1)
@@ -469,15 +467,13 @@ export class Machine {
     { level, session, stamp, owner, exceedsShare }: Command,
     writeSet: WriteSet,
   ): Promise<Effects> {
+    requireCurrentRules(level)
     if (exceedsShare) throw new KvError('NO_SPACE')
     writeSet.owner = owner
-    const isLegacy = level < FeatureLevel.LARGE_KV_TRANSACTIONS
     const [engine, revisions] = [this.#batch, this.#next]
-    const planner = new Planner(engine, revisions, isLegacy ? LEGACY_PLAN_LIMITS : PLAN_LIMITS, {
-      checksLeases: stamp === 0,
-    })
+    const planner = new Planner(engine, revisions, { checksLeases: stamp === 0 })
     const options = { engine, revisions, writeSet, writePart: () => this.#writePart(writeSet) }
-    const transaction = isLegacy ? new LegacyTransaction(options, request) : new Transaction(options)
+    const transaction = new Transaction(options)
     const txn = await transaction.run(await planner.plan(request))
     const { reads, resultBytes } = transaction
     this.#batchBytes += resultBytes
@@ -486,8 +482,7 @@ export class Machine {
     const stored = answerOperation(session, { revision, txn, reads })
     const answerBytes = Math.max(0, operationBytes(stored) - FREE_ANSWER_BYTES)
     // Otherwise, reads with sessions could fill the disk.
-    if (!isLegacy && answerBytes > 0 && writeSet.isEmpty && isOutOfSpace(revisions.alarms))
-      throw new KvError('NO_SPACE')
+    if (answerBytes > 0 && writeSet.isEmpty && isOutOfSpace(revisions.alarms)) throw new KvError('NO_SPACE')
     return { txn, reads, operations: [stored], hiddenBytes: planner.copiedBytes + answerBytes }
   }
 

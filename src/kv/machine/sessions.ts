@@ -30,13 +30,13 @@ import type { EngineReader } from '../mvcc/view.ts'
 export const Session = {
   lease: id64(1),
   sequence: int64(2),
-  /** Empty if nobody has to log in, or as long as the cluster has an older feature level. */
+  /** Empty if nobody has to log in. */
   user: string(3),
 }
 type Named = DecodedMessage<typeof Session>
 export type Session = Pick<Named, 'lease' | 'sequence'> & Partial<Named>
 
-/** Enough to tell whether the rest is needed, which can be large before feature level 8. */
+/** Enough to tell whether the rest is needed. */
 const StoredSequence = { sequence: int64(1) }
 const StoredResponse = {
   ...StoredSequence,
@@ -57,7 +57,7 @@ export async function findAnswer(
   { lease, sequence, user = '' }: Session,
 ): Promise<Answer | undefined> {
   await requireLease(engine, lease)
-  // The session may have begun before users had to log in, or before they had sessions of their own.
+  // The session may have begun before users had to log in.
   const stored = (await engine.get(sessionKey(lease, user))) ?? (await engine.get(sessionKey(lease, '')))
   if (!stored) return undefined
   const last = decodeStored(StoredSequence, stored).sequence

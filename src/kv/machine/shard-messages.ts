@@ -1,5 +1,5 @@
 /**
- * The commands and the state of a store that has regions (feature level 11). docs/internals/kv-regions.md
+ * The commands and the state of a store that has regions. docs/internals/kv-regions.md
  * follows a transaction through them.
  *
  * Every such command has a stamp: a revision from the oracle. Stamps rise along each log.

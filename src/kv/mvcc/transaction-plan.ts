@@ -37,19 +37,13 @@ export interface Plan {
  * Limits for work that the size of a request does not bound, and during which all other writes wait. They
  * are no settings, because all replicas must agree.
  */
-export interface PlanLimits {
+export const PLAN_LIMITS = {
   /** Number and size of the versions that comparisons read. */
-  readonly comparedKeys: number
-  readonly comparedBytes: number
-  /** Size of the values that puts with `ignoreValue` copy. */
-  readonly copiedBytes: number
-}
-
-export const PLAN_LIMITS: PlanLimits = {
   comparedKeys: 1_000_000,
   comparedBytes: 256 << 20,
+  /** Size of the values that puts with `ignoreValue` copy. */
   copiedBytes: 64 << 20,
-}
+} as const
 
 /** Replaces what a planner finds in its engine, because a store with regions has that elsewhere. */
 export interface PlanSource {
@@ -63,7 +57,6 @@ export class Planner {
   readonly #engine: EngineReader
   readonly #revisions: Revisions
   readonly #before: View
-  readonly #limits: PlanLimits
   /** The keys that earlier operations delete. */
   readonly #deleted = new SpanSet()
   #comparedKeys = 0
@@ -74,12 +67,11 @@ export class Planner {
   hasWrites = false
 
   /** `revisions` are those of the store before the command. */
-  constructor(engine: EngineReader, revisions: Revisions, limits: PlanLimits, source: PlanSource = {}) {
+  constructor(engine: EngineReader, revisions: Revisions, source: PlanSource = {}) {
     this.#checksLeases = source.checksLeases ?? true
     this.#engine = engine
     this.#revisions = revisions
     this.#before = source.before ?? viewAt(0, engine, revisions)
-    this.#limits = limits
   }
 
   /** Returns the plan of a transaction that `checkTxn` has accepted. Throws the error for its client. */
@@ -113,7 +105,7 @@ export class Planner {
       if (!present) throw new KvError('KEY_NOT_FOUND')
       if (ignoreLease) wanted = present.lease
       if (ignoreValue) this.copiedBytes += present.value.length
-      if (this.copiedBytes > this.#limits.copiedBytes) throw new KvError('CHANGE_TOO_LARGE')
+      if (this.copiedBytes > PLAN_LIMITS.copiedBytes) throw new KvError('CHANGE_TOO_LARGE')
     }
     if (wanted !== 0n && this.#checksLeases) await requireLease(this.#engine, wanted)
   }
@@ -141,7 +133,7 @@ export class Planner {
 
   /** Counts version by version, because the chunks of a scan differ between replicas. */
   #holds(compare: Compare, version: Version | undefined): boolean {
-    const { comparedKeys, comparedBytes } = this.#limits
+    const { comparedKeys, comparedBytes } = PLAN_LIMITS
     this.#comparedBytes += version ? version.key.length + version.value.length : 0
     if (++this.#comparedKeys > comparedKeys || this.#comparedBytes > comparedBytes)
       throw new KvError('TOO_MANY_COMPARISONS')

@@ -61,7 +61,7 @@ export interface TransactionOptions {
 }
 
 export class Transaction {
-  protected readonly options: TransactionOptions
+  readonly #options: TransactionOptions
   readonly reads: DeferredRead[] = []
   /** Memory for the results in the response. */
   resultBytes = 0
@@ -70,7 +70,7 @@ export class Transaction {
   #lastHeader: { readonly revision: number } | undefined
 
   constructor(options: TransactionOptions) {
-    this.options = options
+    this.#options = options
   }
 
   async run({ succeeded, steps }: Plan): Promise<TxnResponse> {
@@ -82,7 +82,7 @@ export class Transaction {
       else if (step.range) responses.push({ range: await this.#range(step.range) })
       else if (step.put) {
         // Hot path: a put waits only if it must.
-        const found = this.options.writeSet.get(step.put.key)
+        const found = this.#options.writeSet.get(step.put.key)
         const previous = isPromise(found) ? await found : found
         responses.push({ put: this.#put(step.put, previous) })
         const resting = this.#rest(previous)
@@ -94,55 +94,51 @@ export class Transaction {
   }
 
   /** Returns whether the response has room for a version, and takes the room. */
-  protected keeps(version: Version): boolean {
+  #keeps(version: Version): boolean {
     if (this.resultBytes + sizeOf(version) > RESULT_BYTES_MAX) return false
     this.resultBytes += sizeOf(version)
     return true
   }
 
   /** Returns the result of a range request, or undefined if it is deferred. */
-  protected async read(view: View, request: RangeRequest): Promise<RangePart | undefined> {
+  async #read(view: View, request: RangeRequest): Promise<RangePart | undefined> {
     if (request.rangeEnd.length > 0) return undefined
     const version = await view.get(request.key)
     await this.#rest(version)
     const result = responseWith(version, request)
-    return result.kvs.every(one => this.keeps(one)) ? result : undefined
+    return result.kvs.every(one => this.#keeps(one)) ? result : undefined
   }
 
-  /** Called before a key is deleted as a part of a span. */
-  protected noteDeletion(_version: Version): void {}
-
   async #range(request: RangeRequest) {
-    const { engine, revisions, writeSet } = this.options
+    const { engine, revisions, writeSet } = this.#options
     const { revision } = request
     const isCurrent = revision <= 0 || revision === writeSet.revision
     const view = isCurrent
       ? writeSet
-      : (this.options.viewAt?.(revision) ?? viewAt(revision, engine, revisions))
-    const result = await this.read(view, request)
+      : (this.#options.viewAt?.(revision) ?? viewAt(revision, engine, revisions))
+    const result = await this.#read(view, request)
     if (!result && isCurrent) this.#defer(request, writeSet.changeCount)
     else if (!result) this.reads.push({ operation: this.#operation, range: request, changes: 0 })
     return { header: this.#header, ...result }
   }
 
   #put({ key, value, lease, ignoreValue, ignoreLease, prevKv }: PutRequest, previous: Version | undefined) {
-    const { writeSet } = this.options
-    const isKept = prevKv && previous && this.keeps(previous)
+    const { writeSet } = this.#options
+    const isKept = prevKv && previous && this.#keeps(previous)
     if (prevKv && previous && !isKept) this.#defer({ key }, writeSet.changeCount)
     writeSet.put(key, ignoreValue ? previous!.value : value, ignoreLease ? previous!.lease : lease, previous)
     return { header: this.#header, prevKv: isKept ? previous : undefined }
   }
 
   async #deleteRange({ key, rangeEnd, prevKv }: DeleteRangeRequest) {
-    const { writeSet, writePart } = this.options
+    const { writeSet, writePart } = this.#options
     const { changeCount } = writeSet
     const span = spanOf(key, rangeEnd)
     const one = rangeEnd.length === 0 ? await writeSet.get(key) : undefined
     let prevKvs: Version[] | undefined = []
     for await (const versions of rangeEnd.length > 0 ? writeSet.scan(span) : [one ? [one] : []]) {
       for (const version of versions) {
-        if (!one) this.noteDeletion(version)
-        if (prevKv && prevKvs && this.keeps(version)) prevKvs.push(version)
+        if (prevKv && prevKvs && this.#keeps(version)) prevKvs.push(version)
         else if (prevKv) prevKvs = undefined
       }
       if (writePart && versions.length >= RUN_KEYS_MIN) writeSet.deleteRun(versions)
@@ -157,19 +153,19 @@ export class Transaction {
 
   /** Leaves it to the broker of the client to read keys as they were after some changes of this command. */
   #defer(wanted: Partial<RangeRequest>, changes: number): void {
-    const range = completeMessage(RangeRequest, { ...wanted, revision: this.options.revisions.revision })
+    const range = completeMessage(RangeRequest, { ...wanted, revision: this.#options.revisions.revision })
     this.reads.push({ operation: this.#operation, range, changes })
   }
 
   /** Called after an operation that has looked up a version. Returns a promise if the next one must wait. */
   #rest(version: Version | undefined): Promise<void> | undefined {
-    const { engine, writeSet, writePart } = this.options
+    const { engine, writeSet, writePart } = this.#options
     return writePart && writeSet.hasPart ? writePart() : engine.pause?.(entriesOf(version))
   }
 
   /** The revision that an operation reports: the new one as soon as something has changed. */
   get #header(): { readonly revision: number } {
-    const { writeSet, revisions } = this.options
+    const { writeSet, revisions } = this.#options
     const revision = writeSet.isEmpty ? revisions.revision : writeSet.revision
     if (this.#lastHeader?.revision !== revision) this.#lastHeader = { revision }
     return this.#lastHeader

@@ -5,7 +5,6 @@
  */
 import { expect, test } from 'vitest'
 import { MemoryRegions } from '../../../test/support/memory-regions.ts'
-import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { encodeCommand } from '../machine/command.ts'
 import { Commits } from './commit.ts'
 import { handOver } from './hand-over.ts'
@@ -48,7 +47,7 @@ async function versionsIn({ store }: MemoryRegions): Promise<string> {
 
 test('a transaction is carried out in both regions or in none', async () => {
   const txn = { success: ['h', 'q'].map(key => ({ put: { key: b(key) } })) }
-  const command = encodeCommand({ txn, level: FeatureLevel.REGIONS })
+  const command = encodeCommand({ txn })
   const work: Work = (commits, world) =>
     new Transactions(world.regionOf(0), commits, world.clock).run(command)
   const endings = new Set<string>()

@@ -8,7 +8,6 @@ import { type Clock, pause } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { Random } from '../../base/random.ts'
 import { forEachConcurrently, Semaphore } from '../../base/semaphore.ts'
-import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { isKvError, KvError } from '../errors.ts'
 import { type Piece, type RegionMap, ROOT } from '../machine/region-map.ts'
 import type { Span } from '../mvcc/keys.ts'
@@ -27,7 +26,6 @@ export interface OperationsOptions {
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
-  readonly featureLevel: () => number
 }
 
 const ATTEMPTS = 8
@@ -80,9 +78,8 @@ export class Operations implements RegionAdmin {
   }
 
   async split(key: Buffer): Promise<number> {
-    const { root, featureLevel } = this.#options
+    const { root } = this.#options
     if (key.length > 0) checkKeys({ key, rangeEnd: NO_END })
-    if (featureLevel() < FeatureLevel.REGIONS) throw new KvError('REGIONS_NEED_UPGRADE')
     const tried = new Set<number>()
     return this.#run('split', async map => {
       const { region, span } = map.ownerOf(key)

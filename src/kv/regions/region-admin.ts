@@ -25,7 +25,7 @@ export interface RegionAdmin {
   list(options?: { isLocal: boolean }): Promise<RegionStatus[]>
   /**
    * Gives the keys of a region from `key` on to a new region, and returns its id. Throws REGION_EXISTS if a
-   * region begins there, and REGIONS_NEED_UPGRADE below feature level 11.
+   * region begins there.
    */
   split(key: Buffer): Promise<number>
   /**

@@ -117,8 +117,7 @@ async function readVersions(
 
 async function readChanges(history: History, state: State, read: Read, span: Span): Promise<SizedPage> {
   const from = read.changes!
-  // During an upgrade, the older brokers send no size.
-  const bytesMax = Math.min(from.bytesMax || PAGE_BYTES, PAGE_BYTES)
+  const bytesMax = Math.min(from.bytesMax, PAGE_BYTES)
   // A compaction takes nothing from a reader who has the last change of a quiet region.
   if (from.modRevision > state.shard!.changedRevision) return {}
   if (from.modRevision < state.compactedRevision) throw new KvError('COMPACTED')

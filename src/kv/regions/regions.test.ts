@@ -10,7 +10,6 @@ import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
 import { backUpHost, recoverPartitions } from '../../../test/support/simulated-restore.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { deleteTopics } from '../../client/topics.ts'
-import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { restoreSnapshot } from '../backup/restore-snapshot.ts'
 import { SnapshotReader } from '../backup/snapshot-reader.ts'
@@ -249,18 +248,6 @@ test('a new region gets three replicas, also if the brokers share a machine and 
     await regions.move(1, [2])
     expect(await replicasOf(await regions.split(b('p')))).toHaveLength(3)
   }))
-
-test('a cluster below feature level 11 refuses a split, and names the remedy', () =>
-  SimulatedCluster.play(
-    async cluster => {
-      const store = await storeOn(cluster)
-      await expect(store.regions.split(b('m'))).rejects.toThrow('loggerhead cluster upgrade')
-      expect(await store.regions.list()).toMatchObject([{ id: 0, problem: undefined }])
-    },
-    {},
-    1,
-    { oldest: FeatureLevel.FIRST, newest: FeatureLevel.REGIONS - 1 },
-  ))
 
 test('with loggerhead.kv.regions=auto, small regions that are quiet merge by themselves', () =>
   playSplit(

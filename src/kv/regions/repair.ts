@@ -8,7 +8,6 @@
  *
  * Any other difference between a region and the map remains, and `kv region list` shows it.
  */
-import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { encodeCommand } from '../machine/command.ts'
 import { ROOT } from '../machine/region-map.ts'
 import { spanOfLease } from '../machine/root-commands.ts'
@@ -57,5 +56,5 @@ function isLeased({ machine }: Region, { key, lease }: Version): Promise<boolean
 /** Returns the command that deletes a key, unless it has changed. */
 function deletionOf({ key, modRevision }: Version): Buffer {
   const compare = [{ key, target: CompareTarget.MOD, modRevision }]
-  return encodeCommand({ txn: { compare, success: [{ deleteRange: { key } }] }, level: FeatureLevel.REGIONS })
+  return encodeCommand({ txn: { compare, success: [{ deleteRange: { key } }] } })
 }

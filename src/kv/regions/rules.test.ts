@@ -70,7 +70,7 @@ function depose(id: number): void {
 /** Begins a put in region 1 whose stamp is on its way. Returns the stamp, and what lets the put go on. */
 async function stampWithoutAppend() {
   const release = world.hold('response', ({ take }) => take?.count)
-  const result = router().propose(1, { txn: { success: [putOf('h')] }, level: 8 })
+  const result = router().propose(1, { txn: { success: [putOf('h')] } })
   await world.waits(result)
   return { revision: world.store.revision, release, result }
 }
@@ -106,9 +106,7 @@ describe('a read', () => {
     await world.finish(put('h'))
     const take = { take: { count: 1 } }
     const stamp = (await world.finish(router().call(0, take))).now!.revision
-    await world.finish(
-      world.regionOf(1).propose({ txn: { success: [putOf('h')] }, level: 8, generation: 1, stamp }),
-    )
+    await world.finish(world.regionOf(1).propose({ txn: { success: [putOf('h')] }, generation: 1, stamp }))
     expect(await versionsOf('h')).toEqual([2])
   })
 

@@ -28,7 +28,7 @@ import { branchesOf, type Footprint, footprintOf, shareOf, writesOf } from '../m
 import { endingLeaseKey, type Span, spanOf } from '../mvcc/keys.ts'
 import { hullOf } from '../mvcc/spans.ts'
 import { Transaction } from '../mvcc/transaction.ts'
-import { PLAN_LIMITS, Planner } from '../mvcc/transaction-plan.ts'
+import { Planner } from '../mvcc/transaction-plan.ts'
 import { WriteSet } from '../mvcc/write-set.ts'
 import type { Region } from '../region/region.ts'
 import type { Attempt, Commits, NewPrepare } from './commit.ts'
@@ -225,9 +225,7 @@ export class Transactions {
     const revisions = { revision, compactedRevision, partialChanges: 0 }
     // All keys come from views, so the engine is never read.
     const engine = this.#root.machine.engine
-    const plan = await new Planner(engine, revisions, PLAN_LIMITS, { before, checksLeases: false }).plan(
-      command.txn!,
-    )
+    const plan = await new Planner(engine, revisions, { before, checksLeases: false }).plan(command.txn!)
     const writeSet = new WriteSet(before, revision + 1)
     const runsOf = new Map<number, number[]>()
     const takePart = () => {

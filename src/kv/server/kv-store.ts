@@ -70,8 +70,6 @@ export interface KvStoreOptions {
   readonly limits: Limits
   readonly space: StoreSpace
   readonly clock: Clock
-  /** Returns the feature level of the cluster. */
-  readonly featureLevel: () => number
 }
 
 /** The client of a request. */
@@ -104,7 +102,7 @@ export class KvStore {
   readonly #routed: RoutedResponder
   readonly #paging = new Semaphore(PAGES)
 
-  constructor({ region, regions, limits, space, clock, featureLevel }: KvStoreOptions) {
+  constructor({ region, regions, limits, space, clock }: KvStoreOptions) {
     this.#responder = new Responder(region.machine)
     this.#routed = new RoutedResponder(regions)
     this.routing = regions
@@ -139,7 +137,6 @@ export class KvStore {
       limits,
       space,
       contention: this.contention,
-      featureLevel,
     })
   }
 

@@ -4,48 +4,41 @@
 import { describe, expect, test } from 'vitest'
 import { MemoryRegionLog } from '../../../test/support/memory-region-log.ts'
 import { allOf, keyOf, MemoryStore } from '../../../test/support/memory-store.ts'
-import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { decodeStored, encodeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { encodeCommand } from '../machine/command.ts'
 import { checkStore } from '../machine/store-check.ts'
 import { CompareResult, CompareTarget, TxnRequest, TxnResponse } from '../messages.ts'
 
-const LEGACY = FeatureLevel.LARGE_KV_TRANSACTIONS - 1
 const MEGABYTE = Buffer.alloc(1 << 20, 'x')
 const put = { key: Buffer.from('other'), value: Buffer.from('1') }
 const keysOf = (count: number) => Array.from({ length: count }, (_, i) => keyOf(i))
 
-describe.each([
-  { level: LEGACY, name: 'an older' },
-  { level: FeatureLevel.LARGE_KV_TRANSACTIONS, name: 'the newest' },
-])('at $name feature level', ({ level }) => {
-  test('a session goes on after a response with 20,000 keys, also from the log', async () => {
-    const one = await MemoryStore.open({ level })
-    await one.fill(20_000, { value: Buffer.from('job') })
-    await one.store.propose({ grant: { lease: 1n, ttl: 60 } })
-    const read = () => one.transact({ success: [{ put }, { range: allOf() }] }, { lease: 1n, sequence: 1 })
-    const first = encodeMessage(TxnResponse, await read())
-    expect(decodeStored(TxnResponse, first).responses[1]!.range!.kvs).toHaveLength(20_000)
-    await one.store.deleteRange(allOf())
-    expect(encodeMessage(TxnResponse, await read()).equals(first)).toBe(true)
-    const { header } = await one.store.put(put, { lease: 1n, sequence: 2 })
-    expect((await MemoryStore.open({ log: one.log })).store.revision).toBe(header!.revision)
-  })
+test('a session goes on after a response with 20,000 keys, also from the log', async () => {
+  const one = await MemoryStore.open()
+  await one.fill(20_000, { value: Buffer.from('job') })
+  await one.store.propose({ grant: { lease: 1n, ttl: 60 } })
+  const read = () => one.transact({ success: [{ put }, { range: allOf() }] }, { lease: 1n, sequence: 1 })
+  const first = encodeMessage(TxnResponse, await read())
+  expect(decodeStored(TxnResponse, first).responses[1]!.range!.kvs).toHaveLength(20_000)
+  await one.store.deleteRange(allOf())
+  expect(encodeMessage(TxnResponse, await read()).equals(first)).toBe(true)
+  const { header } = await one.store.put(put, { lease: 1n, sequence: 2 })
+  expect((await MemoryStore.open({ log: one.log })).store.revision).toBe(header!.revision)
+})
 
-  test('the end of a lease with large values is written in small parts', async () => {
-    const one = await MemoryStore.open({ level })
-    await one.store.propose({ grant: { lease: 1n, ttl: 60 } })
-    await one.fill(20, { value: MEGABYTE, lease: 1n })
-    expect(await one.largestWriteOf(() => one.store.propose({ revoke: { lease: 1n } }))).toBeLessThan(4 << 20)
-    expect((await one.store.range(allOf())).count).toBe(0)
-  })
+test('the end of a lease with large values is written in small parts', async () => {
+  const one = await MemoryStore.open()
+  await one.store.propose({ grant: { lease: 1n, ttl: 60 } })
+  await one.fill(20, { value: MEGABYTE, lease: 1n })
+  expect(await one.largestWriteOf(() => one.store.propose({ revoke: { lease: 1n } }))).toBeLessThan(4 << 20)
+  expect((await one.store.range(allOf())).count).toBe(0)
+})
 
-  test('many small commands that replace large values do not share one batch', async () => {
-    const one = await MemoryStore.open({ level })
-    await one.fill(10, { value: MEGABYTE })
-    const work = () => Promise.all(keysOf(10).map(key => one.store.deleteRange({ key })))
-    expect(await one.largestWriteOf(work)).toBeLessThan(4 << 20)
-  })
+test('many small commands that replace large values do not share one batch', async () => {
+  const one = await MemoryStore.open()
+  await one.fill(10, { value: MEGABYTE })
+  const work = () => Promise.all(keysOf(10).map(key => one.store.deleteRange({ key })))
+  expect(await one.largestWriteOf(work)).toBeLessThan(4 << 20)
 })
 
 test.each([
@@ -129,14 +122,6 @@ describe('work that the size of a request does not show is refused before anythi
     expect((await compare(85)).succeeded).toBe(true)
     await expect(compare(86)).rejects.toThrow('a transaction can compare')
   })
-
-  test('if an older feature level has to write it in a batch that no engine takes', async () => {
-    const one = await MemoryStore.open({ level: LEGACY, limits: { operations: 1_000 } })
-    await one.fill(70, { value: Buffer.alloc(8_000_000) })
-    const success = keysOf(70).map(key => ({ put: { key, ignoreValue: true } }))
-    await expect(one.transact({ success })).rejects.toThrow('change fewer keys at once')
-    await one.store.put(put)
-  })
 })
 
 test('the quota counts the values that a small request copies', async () => {
@@ -164,6 +149,10 @@ test.each([
   { what: 'a new kind of command', command: Buffer.of(0xf2, 0x07, 0) },
   { what: 'a new field in a known command', command: Buffer.of(0x1a, 4, 0x08, 1, 0x78, 1) },
   { what: 'the rules of a later feature level', command: encodeCommand({ txn: {}, level: 99 }) },
+  {
+    what: 'the rules of an earlier level',
+    command: encodeCommand({ txn: { success: [{ put }] }, level: 0 }),
+  },
 ])('a replica stops at $what, and applies nothing after it', async ({ command }) => {
   const log = new MemoryRegionLog()
   const one = await MemoryStore.open({ log })

@@ -14,7 +14,6 @@
 import { type Owner, OwnerQuota } from '../../base/owner-quota.ts'
 import type { RpcCaller } from '../../base/rpc.ts'
 import { KeyedSemaphore, Semaphore } from '../../base/semaphore.ts'
-import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { isKvError, KvError, requireCaller, Status } from '../errors.ts'
 import type { Limits } from '../limits.ts'
 import { decodeCommand, encodeCommand, type NewCommand } from '../machine/command.ts'
@@ -36,8 +35,6 @@ export interface RequestLimiterOptions {
   readonly contention: Contention
   /** Carries out a transaction if the store is split. */
   readonly route: (encoded: Buffer, caller: RpcCaller | undefined) => Promise<Outcome>
-  /** Returns the feature level of the cluster. */
-  readonly featureLevel: () => number
 }
 
 /** Memory for a comparison or an operation while it is decoded, and while its response is made. */
@@ -118,9 +115,7 @@ export class RequestLimiter {
     // The name is a part of an engine key.
     if (session?.user && Buffer.byteLength(session.user) > KEY_BYTES_MAX)
       throw new KvError('REQUEST_TOO_LARGE')
-    const newest = FeatureLevel.LARGE_KV_TRANSACTIONS
-    const level = this.#options.featureLevel() >= newest ? newest : 0
-    return this.#submit(this.#prepare({ txn, session, level, owner }, txn), caller, respond)
+    return this.#submit(this.#prepare({ txn, session, owner }, txn), caller, respond)
   }
 
   /** Serves a request that takes some bytes of memory until it is answered. Waits until they are free. */

@@ -1,11 +1,9 @@
 /** The internal topic of the event bus. Like `definition`, this file is loaded by every start. */
-import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import type { ServiceTopic } from '../service.ts'
 
 /** The subscriptions and the mirrors. The leader of a partition runs those that have their records in it. */
 export const stateTopic = {
   name: '__push_state',
-  featureLevel: FeatureLevel.EVENT_BUS,
   placement: 'some brokers',
   create: (_config, _hosts, brokers) => ({
     partitions: 6,

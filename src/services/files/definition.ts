@@ -1,5 +1,4 @@
 /** File systems: shared folders that are served over NFSv3, with a blob log for each. */
-import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import type { ServiceDefinition } from '../service.ts'
 import { settings } from './settings.ts'
 
@@ -15,6 +14,6 @@ export const files = {
     clients: 'file systems',
   },
   httpPaths: /^\/files(?:\/|$)/,
-  blobLog: { prefix: '__files.', noun: 'file system', featureLevel: FeatureLevel.EXPORTS },
+  blobLog: { prefix: '__files.', noun: 'file system' },
   load: () => import('./files.ts'),
 } satisfies ServiceDefinition

@@ -2,7 +2,6 @@
  * The object store: Amazon's S3 API, with a blob log for each bucket. docs/internals/objects.md follows a PUT
  * through its parts.
  */
-import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import type { ServiceDefinition } from '../service.ts'
 import { settings } from './settings.ts'
 
@@ -23,6 +22,6 @@ export const objectStore = {
       body: '<Error><Code>ServiceUnavailable</Code><Message>The object store has failed.</Message></Error>',
     },
   },
-  blobLog: { prefix: '__bucket.', noun: 'bucket', featureLevel: FeatureLevel.OBJECTS },
+  blobLog: { prefix: '__bucket.', noun: 'bucket' },
   load: () => import('./objects.ts'),
 } satisfies ServiceDefinition

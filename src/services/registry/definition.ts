@@ -2,7 +2,6 @@
  * A schema registry with the REST API of Confluent's, and with its records in the topic `_schemas`.
  * docs/internals/schema-registry.md follows a request through its parts.
  */
-import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { SCHEMAS_TOPIC, SCHEMAS_TOPIC_CONFIGS } from '../../protocol/internal/topic-names.ts'
 import type { ServiceDefinition } from '../service.ts'
 import { settings } from './settings.ts'
@@ -25,7 +24,6 @@ export const registry = {
   },
   sharedTopic: {
     name: SCHEMAS_TOPIC,
-    featureLevel: FeatureLevel.SCHEMAS,
     configs: SCHEMAS_TOPIC_CONFIGS,
   },
   checksRecords: true,

@@ -3,12 +3,11 @@
  */
 import { expect, test, vi } from 'vitest'
 import { RegistryScene, recordWith } from '../../../test/support/registry-scene.ts'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import type { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
 import { backUpHost, restoreHost } from '../../../test/support/simulated-restore.ts'
 import { JUMPED_MIN } from '../../base/counter-jump.ts'
 import { silentLogger } from '../../base/logger.ts'
 import { deleteTopics } from '../../client/topics.ts'
-import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import { records } from './state/records.ts'
 
 const { play } = RegistryScene
@@ -216,20 +215,6 @@ test('a deleted topic empties the registry with a warning, and its ids are not u
     expect([id > JUMPED_MIN, version]).toEqual([true, 1])
     expect(warn).toHaveBeenCalledWith({ event: 'schemas-deleted', subjects: 1 }, expect.any(String))
   }))
-
-test('below its feature level, the registry and the check of records name the upgrade', () =>
-  SimulatedCluster.play(
-    async cluster => {
-      const scene = new RegistryScene(cluster)
-      await cluster.createTopic('orders', [[1, 2, 3]])
-      expect((await scene.call(2, 'GET /subjects')).message).toContain('loggerhead cluster upgrade')
-      const refusal = await scene.configure('orders', { 'confluent.value.schema.validation': 'true' })
-      expect(refusal?.message).toContain('loggerhead cluster upgrade')
-    },
-    nodeId => ({ 'loggerhead.schemas.listeners': `http://broker-${nodeId}:8081` }),
-    1,
-    { oldest: FeatureLevel.FIRST, newest: FeatureLevel.SCHEMAS - 1 },
-  ))
 
 test('stores rules and returns them, because clients run them', () =>
   play(async scene => {

@@ -1,5 +1,4 @@
 /** Volumes: replicated disks that are served over NBD, with a blob log for each. */
-import { FeatureLevel } from '../../cluster/metadata/feature-level.ts'
 import type { ServiceDefinition } from '../service.ts'
 import { settings } from './settings.ts'
 
@@ -15,6 +14,6 @@ export const volumes = {
     clients: 'volumes',
   },
   httpPaths: /^\/volumes(?:\/|$)/,
-  blobLog: { prefix: '__volume.', noun: 'volume', featureLevel: FeatureLevel.EXPORTS },
+  blobLog: { prefix: '__volume.', noun: 'volume' },
   load: () => import('./volumes.ts'),
 } satisfies ServiceDefinition

@@ -7,9 +7,8 @@ import type { Broker } from './cluster.tsx'
 type Row = NonNullable<Broker['state']>['certificates'][number] & { nodeId: number }
 
 export function Certificates({ brokers }: { brokers: readonly Broker[] }) {
-  // A broker of an older version lacks the field.
   const rows = brokers.flatMap(
-    ({ nodeId, state }) => state?.certificates?.map(one => ({ nodeId, ...one })) ?? [],
+    ({ nodeId, state }) => state?.certificates.map(one => ({ nodeId, ...one })) ?? [],
   )
   if (rows.length === 0) return null
   return (

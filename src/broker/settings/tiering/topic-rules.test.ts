@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest'
-import { FeatureLevel, LEVEL_FEATURE } from '../../../cluster/metadata/feature-level.ts'
 import { Metadata } from '../../../cluster/metadata/metadata.ts'
 import { errorName, type KafkaError } from '../../../protocol/errors.ts'
 import { requireDynamic } from '../alter.ts'
@@ -15,16 +14,10 @@ const mapOf = (text: string) =>
   new Map(text === '' ? [] : text.split(' ').map(pair => pair.split('=') as [string, string]))
 
 /** Returns the error of a change, or `allowed`. Settings are written as `name=value name=value`. */
-function verdict(
-  present: string,
-  wanted: string,
-  { name = 'orders', broker = {}, level = FeatureLevel.TIERED_STORAGE as number } = {},
-): string {
-  const metadata = new Metadata()
-  metadata.replay({ type: 'featureLevel', name: LEVEL_FEATURE, level })
+function verdict(present: string, wanted: string, { name = 'orders', broker = {} } = {}): string {
   const settings = loadConfig({ overrides: { ...SYSTEM, ...broker } })
   try {
-    requireTierRules({ name, present: mapOf(present), wanted: mapOf(wanted) }, settings, metadata)
+    requireTierRules({ name, present: mapOf(present), wanted: mapOf(wanted) }, settings)
     return 'allowed'
   } catch (error) {
     return `${errorName((error as KafkaError).code)}: ${(error as KafkaError).message}`
@@ -69,7 +62,6 @@ test('a topic is tiered only if the brokers are ready for it, but can always swi
   const broker = { 'remote.log.storage.system.enable': false }
   expect(verdict('', ON, { broker })).toMatch(/^INVALID_CONFIG: .*system.enable=true$/)
   expect(verdict(ON, CONFIRMED, { broker })).toBe('allowed')
-  expect(verdict('', ON, { level: FeatureLevel.EVENT_BUS })).toMatch(/^UNSUPPORTED_VERSION: .*upgrade$/)
 })
 
 test.each(['__consumer_offsets', '_schemas'])('%s cannot be tiered', name => {

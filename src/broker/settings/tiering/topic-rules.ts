@@ -5,8 +5,6 @@
  * Kafka does not tier compacted topics. Two more rules protect them: such a topic can neither switch tiering
  * off nor stop its uploads.
  */
-import { FeatureLevel } from '../../../cluster/metadata/feature-level.ts'
-import type { Metadata } from '../../../cluster/metadata/metadata.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import { isStateOfBrokers } from '../../../protocol/internal/topic-names.ts'
 import type { SettingsReader } from '../broker-settings.ts'
@@ -28,11 +26,7 @@ export interface TopicChange {
 }
 
 /** Throws if the rules of tiered storage do not allow a change. The error is usually INVALID_CONFIG. */
-export function requireTierRules(
-  { name, present, wanted }: TopicChange,
-  settings: SettingsReader,
-  metadata: Pick<Metadata, 'requireLevel'>,
-): void {
+export function requireTierRules({ name, present, wanted }: TopicChange, settings: SettingsReader): void {
   refuse(findSourceProblem(present, wanted))
   const [before, after] = [topicReader(settings, present ?? new Map()), topicReader(settings, wanted)]
   if (!after('remote.storage.enable')) {
@@ -45,7 +39,6 @@ export function requireTierRules(
     refuse(`remote.storage.enable=true: ${name} is internal, and brokers must read it without the store`)
   for (const unit of UNITS) refuse(findRetentionProblem(after, unit) ?? findLagProblem(after, unit))
   if (after('remote.log.copy.disable')) refuse(findReadOnlyProblem(after))
-  metadata.requireLevel(FeatureLevel.TIERED_STORAGE)
 }
 
 /** Returns what is wrong with the defaults that a broker's settings give to tiered topics. */

@@ -104,9 +104,7 @@ export async function removeBrokers(
   if (options.cancel) return cancel(client, terminal, ids, options)
   const drained = await readDrained(client)
   if (!drained)
-    throw new InputError(
-      `this cluster cannot remove brokers by itself: run loggerhead cluster upgrade first, or use loggerhead cluster drain ${ids}`,
-    )
+    throw new InputError(`this cluster cannot remove brokers by itself: use loggerhead cluster drain ${ids}`)
   const held = await requireRoom(client, ids)
   const notes = [`${partitionsText(held)} will be copied to other brokers.`]
   if (!(await isConfirmed(terminal, options, notes, `Remove broker ${ids.join(' and ')}?`))) return

@@ -12,8 +12,6 @@ test('a session belongs to its user, once users must log in and all brokers know
   expect(await session()).toEqual({ lease: 10n, sequence: 7 })
   accounts.needsLogin = true
   expect(await session()).toEqual({ lease: 10n, sequence: 7, user: 'alice' })
-  accounts.hasUserSessions = false
-  expect(await session()).toEqual({ lease: 10n, sequence: 7 })
 })
 
 test('headers take any lease and any revision, but no sequence that would be rounded', async () => {

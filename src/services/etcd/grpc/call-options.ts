@@ -37,8 +37,7 @@ export async function sessionOf(headers: RpcHeaders, authorizer: KvAuthorizer): 
   // Two larger numbers could be rounded to the same one, and the second write would be skipped.
   if (!Number.isSafeInteger(sequence))
     throw new KvError('INVALID_HEADER', `sequence is at most ${Number.MAX_SAFE_INTEGER}`)
-  const hasUser = !authorizer.isOpenTo(headers) && authorizer.accounts.hasUserSessions
-  const user = hasUser ? await authorizer.userOf(headers) : undefined
+  const user = authorizer.isOpenTo(headers) ? undefined : await authorizer.userOf(headers)
   return { lease, sequence, ...(user !== undefined && { user }) }
 }
 

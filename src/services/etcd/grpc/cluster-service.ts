@@ -92,7 +92,6 @@ async function change({ changeMember }: StoreNode, request: MemberChange): Promi
   if (!changeMember) throw new KvError('MEMBERS_ARE_BROKERS')
   const outcome = await changeMember(request).catch(error => {
     if (!(error instanceof KafkaError)) throw error
-    if (error.error === 'UNSUPPORTED_VERSION') throw new KvError('MEMBERS_NEED_UPGRADE')
     throw new KvError(error.error === 'NOT_CONTROLLER' ? 'NO_LEADER' : 'TIMED_OUT')
   })
   if (outcome !== 'done') throw new KvError(REFUSALS[outcome])

@@ -1,11 +1,9 @@
 import { expect, test } from 'vitest'
 import { AUTHORIZER } from '../../../../test/support/console-users.ts'
-import { createVolume, exportListeners, NBD_PORT } from '../../../../test/support/export-scene.ts'
-import { be, NbdClient, NbdOption } from '../../../../test/support/nbd-client.ts'
+import { createVolume } from '../../../../test/support/export-scene.ts'
+import { be, NbdOption } from '../../../../test/support/nbd-client.ts'
 import { DB_BYTES, outcomeOf, playNbd } from '../../../../test/support/nbd-scene.ts'
-import { SimulatedCluster } from '../../../../test/support/simulated-cluster.ts'
 import { silentLogger } from '../../../base/logger.ts'
-import { FeatureLevel, OWN_LEVELS } from '../../../cluster/metadata/feature-level.ts'
 
 const { EXPORT_NAME, ABORT, LIST, STARTTLS, GO, STRUCTURED_REPLY, LIST_META_CONTEXT, SET_META_CONTEXT } =
   NbdOption
@@ -84,19 +82,6 @@ test('closes a handshake that is malformed, too long or too slow', () =>
     await cluster.pause(11_000)
     expect(clients[3].isClosed).toBe(true)
   }))
-
-test('names the remedy if the feature level of the cluster is too low', () =>
-  SimulatedCluster.playOn(
-    { brokers: 1, settings: exportListeners, levels: { ...OWN_LEVELS, newest: FeatureLevel.EXPORTS - 1 } },
-    async ({ simulation }) => {
-      const opened = NbdClient.open(
-        simulation.network.host('10.0.0.1'),
-        { host: 'broker-1', port: NBD_PORT },
-        'db',
-      )
-      expect(await outcomeOf(opened)).toMatch(/^ERR_POLICY .*loggerhead cluster upgrade$/)
-    },
-  ))
 
 test('a client without a certificate has the rights of ANONYMOUS, also after it has connected', () =>
   playNbd(
