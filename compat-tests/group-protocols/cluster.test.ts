@@ -1,29 +1,21 @@
 /**
  * Runs real members of the new group protocols against three brokers of Loggerhead: while the coordinator of
- * their group is killed, and while the cluster is upgraded from a build that has no such groups.
+ * their group is killed, and while a classic group becomes a consumer group.
  */
-import { mkdtemp, rm, symlink, unlink } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished, test } from 'vitest'
 import { ApiVersions } from '../../src/protocol/messages/api-versions.ts'
 import { ConsumerGroupHeartbeat } from '../../src/protocol/messages/consumer-group-heartbeat.ts'
 import { FindCoordinator } from '../../src/protocol/messages/find-coordinator.ts'
 import { StreamsGroupHeartbeat } from '../../src/protocol/messages/streams-group-heartbeat.ts'
-import { type BrokerProcess, brokerNode } from '../support/broker.ts'
-import { checkOut } from '../support/check-out.ts'
+import type { BrokerProcess } from '../support/broker.ts'
 import { ask, type Cluster, createTopic, startCluster, whenInSync } from '../support/cluster.ts'
-import { runOrThrow, until } from '../support/process.ts'
+import { until } from '../support/process.ts'
 import { pythonMissing } from '../support/python.ts'
 import { countWords } from '../transactions/word-count.ts'
 import { Admin } from './admin.ts'
 import { java, kafkajs, python } from './clients.ts'
 import { PARTITIONS, ReadingGroup } from './reading-group.ts'
 
-const repository = fileURLToPath(new URL('../..', import.meta.url))
-/** The last commit with feature level 11. */
-const OLD_COMMIT = '8dedac2a'
 const GROUP = 'group'
 const timeout = 600_000
 const settings = {
@@ -32,8 +24,8 @@ const settings = {
   'transaction.state.log.min.isr': '2',
 }
 
-async function started(sourcesOf?: (nodeId: number) => string): Promise<Cluster> {
-  const cluster = await startCluster('loggerhead', () => settings, sourcesOf)
+async function started(): Promise<Cluster> {
+  const cluster = await startCluster('loggerhead', () => settings)
   onTestFinished(() => cluster.remove())
   return cluster
 }
@@ -118,29 +110,13 @@ async function advertisedBy(node: BrokerProcess): Promise<string[]> {
     .sort()
 }
 
-test('a cluster offers the new protocols only after its level was raised, and then upgrades a group', {
+test('a cluster offers the new protocols on every broker, and upgrades a classic group', {
   timeout,
 }, async () => {
-  const folder = await mkdtemp(join(tmpdir(), 'loggerhead-upgrade-'))
-  onTestFinished(() => rm(folder, { recursive: true, force: true }))
-  await checkOut(OLD_COMMIT, join(folder, 'old'))
-  const linkOf = (nodeId: number) => join(folder, `build-${nodeId}`)
-  for (const nodeId of [1, 2, 3]) await symlink(join(folder, 'old'), linkOf(nodeId))
-  const cluster = await started(linkOf)
+  const cluster = await started()
   const group = await readingGroup(cluster)
   await group.start('classic', kafkajs)
-  for (const [index, node] of cluster.nodes.entries()) {
-    await group.balanced()
-    expect(await node.stop()).toBe(0)
-    await unlink(linkOf(index + 1))
-    await symlink(repository, linkOf(index + 1))
-    await node.start()
-    await whenInSync(cluster, 'events')
-    expect(await advertisedBy(node)).toEqual([])
-  }
-
-  const upgrade = ['cluster', 'upgrade', '--yes', '-b', cluster.bootstrap]
-  await runOrThrow(brokerNode(), [join(repository, 'bin/loggerhead.js'), ...upgrade])
+  await group.balanced()
   const all = ['ConsumerGroupHeartbeat', 'StreamsGroupHeartbeat', 'group.version', 'streams.version']
   for (const node of cluster.nodes)
     await expect.poll(() => advertisedBy(node), { timeout: 30_000 }).toEqual(all)

@@ -23,7 +23,7 @@ export const puts: Scenario = async () => {
   return [...rows, ...(await measure(SIZES.at(-1)!, true))]
 }
 
-/** With `allVote`, there are no observers, as below feature level 10. */
+/** With `allVote`, there are no observers. */
 async function measure(brokers: number, allVote: boolean): Promise<Row[]> {
   const times = { 'the leader': [] as number[], 'all brokers': [] as number[] }
   const settings = { ...QUIET, ...(allVote && { 'loggerhead.metadata.voters': 'all' }) }

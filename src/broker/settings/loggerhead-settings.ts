@@ -19,7 +19,7 @@ export const loggerheadSettings = {
     dynamic: true,
     doc:
       'What a cluster does by itself: nothing, return partitions to their preferred leaders, or also move replicas. ' +
-      'Unset: all, but leaders in a cluster that began below feature level 10.',
+      'Unset: all, but leaders in a cluster that is older than the balancer.',
   }),
   'loggerhead.balance.bytes.per.second': long(52_428_800, {
     min: 1024,
