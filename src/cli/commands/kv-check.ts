@@ -2,11 +2,13 @@
  * `loggerhead kv check DIR`: checks the key-value store in the folder of a stopped broker. Reports damaged
  * files of its log and its engine, and entries that do not agree with each other.
  */
+
 import { Command } from 'commander'
 import { isError } from '../../base/built-ins.ts'
 import type { World } from '../../base/world.ts'
 import type { StoreSummary } from '../../kv/machine/store-check.ts'
 import type { RegionSummary } from '../../kv/regions/regions-check.ts'
+import { KV_REGIONS_TOPIC, KV_TOPIC } from '../../protocol/internal/topic-names.ts'
 import type { KeyValueEngine } from '../../storage/engine.ts'
 import { InputError } from '../failure.ts'
 import { ReadProgress } from '../output/read-progress.ts'
@@ -68,12 +70,10 @@ async function check(dir: string, options: CheckOptions, terminal: Terminal): Pr
 
 /** Returns the damaged places in the files of the log and the engine. */
 async function findDamage({ disk }: World, dir: string): Promise<string[]> {
-  const [{ checkDirectory }, { KV_ENGINE_FOLDER, REGIONS_ENGINE_FOLDER }, { KV_REGIONS_TOPIC, KV_TOPIC }] =
-    await Promise.all([
-      import('../../storage/directory/check.ts'),
-      import('../../storage/directory/engine-folder.ts'),
-      import('../../kv/region/region-log.ts'),
-    ])
+  const [{ checkDirectory }, { KV_ENGINE_FOLDER, REGIONS_ENGINE_FOLDER }] = await Promise.all([
+    import('../../storage/directory/check.ts'),
+    import('../../storage/directory/engine-folder.ts'),
+  ])
   const folders = [`${KV_TOPIC}-0`, `${KV_REGIONS_TOPIC}-`, KV_ENGINE_FOLDER, REGIONS_ENGINE_FOLDER]
   const damage: string[] = []
   for await (const { file, position, reason } of checkDirectory(disk, dir))
