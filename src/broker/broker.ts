@@ -14,6 +14,7 @@
  * releases the locks.
  */
 
+import { BackgroundTasks } from '../base/background-tasks.ts'
 import { BufferPool } from '../base/buffer-pool.ts'
 import { nextTurn } from '../base/clock.ts'
 import type { HealthCheck } from '../base/health-check.ts'
@@ -215,6 +216,7 @@ interface Start extends StartOptions {
   topicTable: TopicTable
   limitHits: LimitHits
   losses: RecentLosses
+  tasks: BackgroundTasks
   rebalances: RebalanceTimes
   limiter: ConnectionLimiter
   /** Undefined until they are open. */
@@ -246,6 +248,7 @@ export async function startBroker(options: StartOptions): Promise<Broker> {
     ...options,
     logger: losses.logger,
     losses,
+    tasks: new BackgroundTasks(clock, losses.logger, error => reportBroken(start, error)),
     certificates,
     stops: [() => certificates.close()],
     reportFailure,
@@ -450,10 +453,10 @@ function openGroups(
   opened: OpenCluster,
   internalTopics: InternalTopics,
 ) {
-  const { config, clock, random, logger, limitHits, rebalances, stops } = start
+  const { config, clock, random, logger, limitHits, rebalances, tasks, stops } = start
   const { cluster, settings, engines, topicCreation, askAsBroker: askController } = opened
   const serveOwn = (frame: Buffer) => serveAsBroker(start.dispatcher!, frame)
-  const world = { config, clock, time, random, logger, limitHits, rebalances }
+  const world = { config, clock, time, random, logger, limitHits, rebalances, tasks }
   const parts = { cluster, settings, engines, internalTopics, topicCreation, askController, serveOwn }
   const { close, ...coordinators } = openCoordinators({
     ...world,
@@ -506,10 +509,10 @@ function contextOf(
   }: OpenCluster,
   owners: OpenGroups & OpenStateMachines,
 ): BrokerContext {
-  const { config, certificates, clock, random, logger, limitHits, stops } = start
+  const { config, certificates, clock, tasks, random, logger, limitHits, stops } = start
   const keys = KeyCounter.open(start, cluster, owners.internalTopics)
   stops.push(() => keys.close())
-  const tokens = new TokenIssuer({ config, cluster, users, clock, time, random, logger })
+  const tokens = new TokenIssuer({ config, cluster, users, clock, tasks, time, random, logger })
   stops.push(() => tokens.close())
   const logLevels = new LogLevels(logger)
   const audit = new AuditLog(logLevels.unmuted, clock)
@@ -548,6 +551,7 @@ function contextOf(
     ackDeadlines: new AckDeadlines(clock),
     traces: new AppendTraces(clock),
     telemetry: openTelemetry(start, cluster),
+    tasks,
     clock,
     time,
     random,
@@ -653,6 +657,7 @@ function registerMetrics(
   }
   registerBrokerMetrics(metrics, parts)
   registerRemoteMetrics(metrics, context)
+  start.tasks.registerMetrics(metrics)
   return metrics
 }
 

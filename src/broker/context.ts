@@ -3,6 +3,7 @@
  * declares the few parts that it needs, as the parameter of `RequestContext`.
  */
 
+import type { BackgroundTasks } from '../base/background-tasks.ts'
 import type { StoreTraffic } from '../base/objects/metered-store.ts'
 import type { RetentionClock } from '../base/retention-clock.ts'
 import type { Partition } from '../cluster/partitions/partition.ts'
@@ -66,6 +67,7 @@ export interface BrokerContext extends BrokerCore, FetchParts {
   readonly topicCreation: TopicCreation
   readonly topicEncoder: TopicEncoder
   readonly telemetry: ClientTelemetry
+  readonly tasks: BackgroundTasks
   /** The clock for whatever deletes data by its age. */
   readonly time: RetentionClock
   /**

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { accessController } from '../../test/support/access-controller.ts'
 import { ManualClock } from '../../test/support/manual-clock.ts'
+import { strictTasks } from '../../test/support/strict-tasks.ts'
 import { usersOf } from '../../test/support/users.ts'
 import { silentLogger } from '../base/logger.ts'
 import { SeededRandom } from '../base/random.ts'
@@ -29,6 +30,7 @@ function openIssuer(key: string | null = 'a secret') {
     cluster,
     users: usersOf(config, metadata),
     clock,
+    tasks: strictTasks(clock),
     time: new RetentionClock(clock),
     random,
     logger: silentLogger,

@@ -6,7 +6,8 @@
  * `delegation.token.secret.key`. Without this setting there are no tokens.
  */
 
-import type { Clock, Timer } from '../base/clock.ts'
+import type { BackgroundTask, BackgroundTasks } from '../base/background-tasks.ts'
+import type { Clock } from '../base/clock.ts'
 import type { Logger } from '../base/logger.ts'
 import type { Random } from '../base/random.ts'
 import type { RetentionClock } from '../base/retention-clock.ts'
@@ -28,6 +29,7 @@ export interface TokenIssuerOptions {
   }
   readonly users: Users
   readonly clock: Clock
+  readonly tasks: BackgroundTasks
   readonly time: RetentionClock
   readonly random: Random
   readonly logger: Logger
@@ -46,8 +48,7 @@ export class TokenIssuer {
   readonly #options: TokenIssuerOptions
   readonly #secrets: TokenSecrets | undefined
   readonly #times: TokenTimes
-  #timer: Timer | undefined
-  #isClosed = false
+  readonly #task: BackgroundTask | undefined
 
   constructor(options: TokenIssuerOptions) {
     this.#options = options
@@ -58,7 +59,13 @@ export class TokenIssuer {
       lifetimeMsMax: config.value('delegation.token.max.lifetime.ms'),
       renewalMsMax: config.value('delegation.token.expiry.time.ms'),
     }
-    if (this.#secrets) this.#scheduleRemoval()
+    if (!this.#secrets) return
+    const everyMs = config.value('delegation.token.expiry.check.interval.ms')
+    const onFailure = (error: unknown) => {
+      const text = `expired delegation tokens cannot be removed: ${error}`
+      options.logger.limited('expired-tokens', { event: 'expired-tokens-kept' }, text)
+    }
+    this.#task = options.tasks.start('token-expiry', { everyMs, onFailure }, () => this.#removeExpired())
   }
 
   /** Returns all tokens with their secrets. Throws if the broker has no tokens. */
@@ -130,8 +137,7 @@ export class TokenIssuer {
   }
 
   close(): void {
-    this.#isClosed = true
-    this.#timer?.cancel()
+    this.#task?.stop()
   }
 
   async #change(
@@ -161,26 +167,12 @@ export class TokenIssuer {
     return this.#secrets
   }
 
-  #scheduleRemoval(): void {
-    if (this.#isClosed) return
-    const { clock, config } = this.#options
-    const run = () => void this.#removeExpired().finally(() => this.#scheduleRemoval())
-    this.#timer = clock.after(
-      config.value('delegation.token.expiry.check.interval.ms'),
-      run,
-      'expired-tokens',
-    )
-  }
-
   /** Removes the tokens that have expired, if this broker is the controller. */
   async #removeExpired(): Promise<void> {
-    const { cluster, logger } = this.#options
+    const { cluster } = this.#options
     if (!cluster.isController || this.#findExpired().length === 0) return
     const decide = () => ({ changes: this.#findExpired(), result: undefined })
-    await cluster.admin.changeAccess(decide).catch((error: unknown) => {
-      const text = `expired delegation tokens cannot be removed: ${error}`
-      logger.limited('expired-tokens', { event: 'expired-tokens-kept' }, text)
-    })
+    await cluster.admin.changeAccess(decide)
   }
 
   /** Returns the changes that remove the expired tokens. */

@@ -1,6 +1,7 @@
 import { beforeEach, describe, expect, test } from 'vitest'
 import { accessController } from '../../../test/support/access-controller.ts'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
+import { strictTasks } from '../../../test/support/strict-tasks.ts'
 import { usersOf } from '../../../test/support/users.ts'
 import { silentLogger } from '../../base/logger.ts'
 import { SeededRandom } from '../../base/random.ts'
@@ -35,7 +36,12 @@ beforeEach(() => {
     random: new SeededRandom(1),
     logger: silentLogger,
   }
-  tokens = new TokenIssuer({ ...own, cluster, time: new RetentionClock(own.clock) })
+  tokens = new TokenIssuer({
+    ...own,
+    cluster,
+    tasks: strictTasks(own.clock),
+    time: new RetentionClock(own.clock),
+  })
   const fail = () => Promise.reject(new Error('no network'))
   parts = {
     ...own,

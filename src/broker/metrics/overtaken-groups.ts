@@ -5,7 +5,8 @@
  * Invariant: a health request only reads the result of the last round. A round reads each position once, and
  * the pause after it grows with their number.
  */
-import type { Clock, Timer, TurnBudget } from '../../base/clock.ts'
+import type { BackgroundTask, BackgroundTasks } from '../../base/background-tasks.ts'
+import type { TurnBudget } from '../../base/clock.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { TopicImage } from '../../cluster/metadata/metadata.ts'
 import type { GroupCoordinator } from '../../coordinator/group-coordinator.ts'
@@ -17,7 +18,7 @@ import type { Leaders } from '../requests/broker-request.ts'
 import type { ShareOffsets } from '../sharing/offsets.ts'
 
 interface Parts {
-  readonly clock: Clock
+  readonly tasks: BackgroundTasks
   readonly turnBudget: TurnBudget
   readonly cluster: Cluster
   readonly groups: GroupCoordinator
@@ -40,23 +41,17 @@ export class OvertakenGroups {
   /** The start offsets that this round has asked other brokers for. */
   readonly #starts = new Map<string, number>()
   #positions = 0
-  #timer: Timer | undefined
-  #isClosed = false
+  readonly #task: BackgroundTask
 
   constructor(parts: Parts, leaders: Leaders) {
     this.#parts = parts
     this.#leaders = leaders
-    this.#schedule()
+    const everyMs = () => ROUND_MS + REST_MS * this.#positions
+    this.#task = parts.tasks.start('overtaken-groups', { everyMs }, () => this.#round())
   }
 
   close(): void {
-    this.#isClosed = true
-    this.#timer?.cancel()
-  }
-
-  #schedule(): void {
-    const pauseMs = ROUND_MS + REST_MS * this.#positions
-    this.#timer = this.#parts.clock.after(pauseMs, () => void this.#round(), 'overtaken-groups')
+    this.#task.stop()
   }
 
   async #round(): Promise<void> {
@@ -64,7 +59,7 @@ export class OvertakenGroups {
     this.#positions = 0
     for (const coordinator of [...this.#parts.groups.runtime.coordinators()])
       for (const { group } of [...coordinator.groups()]) {
-        if (this.#isClosed || found.length === DESCRIBED_MAX) break
+        if (this.#task.isStopped || found.length === DESCRIBED_MAX) break
         const positions =
           group.type === 'share'
             ? this.#shared(coordinator, group.id)
@@ -77,7 +72,6 @@ export class OvertakenGroups {
     this.#starts.clear()
     const remedy = 'Raise retention.ms. This warning ends when the group goes on, or is deleted'
     this.problem = found.length > 0 ? `${found.join('; ')}. ${remedy}` : undefined
-    if (!this.#isClosed) this.#schedule()
   }
 
   async #findLoss(positions: AsyncIterable<Position>): Promise<string | undefined> {
@@ -85,7 +79,7 @@ export class OvertakenGroups {
     for await (const [topic, index, offset] of positions) {
       this.#positions++
       await turnBudget.pause()
-      if (this.#isClosed) break
+      if (this.#task.isStopped) break
       if (offset < 0 || !topic.partitions[index]) continue
       const start = await this.#startOf(topic, index)
       const count = offsetsBetween(offset, start, cluster.metadata.gaps.of(topic.topicId, index))

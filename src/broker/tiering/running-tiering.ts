@@ -73,7 +73,7 @@ export class RunningTiering {
     }
     const name = `probes/${cluster.clusterId}-${cluster.nodeId}`
     const isReadOnly = () => this.tiers.whyReadOnly() !== undefined
-    this.#check = new StoreCheck({ store, name, clock, logger, isReadOnly })
+    this.#check = new StoreCheck({ store, name, tasks: context.tasks, logger, isReadOnly })
     const cache = openCache(world, pool, context)
     this.reader = new BucketReader({
       cache,

@@ -7,7 +7,6 @@
  *   cluster's UUID.
  */
 
-import type { Timer } from '../../base/clock.ts'
 import type { ObjectStore } from '../../base/objects/object-store.ts'
 import type { Random } from '../../base/random.ts'
 import { KV_TOPIC } from '../../protocol/internal/topic-names.ts'
@@ -45,7 +44,6 @@ export class Snapshots {
   readonly #options: SnapshotsOptions
   readonly #random: Random
   readonly #closing = new AbortController()
-  #timer: Timer | undefined
   #dueAt = 0
   /** The revision of the key-value store that this broker has written last. */
   #kvRevision = -1
@@ -57,7 +55,17 @@ export class Snapshots {
   constructor(options: SnapshotsOptions) {
     this.#options = options
     this.#random = options.broker.random.fork('snapshots')
-    this.#schedule()
+    const { config, tasks, logger } = options.broker
+    const intervalMs = config.value('loggerhead.remote.snapshot.interval.ms')
+    if (intervalMs === 0) return
+    const onFailure = (error: unknown, count: number) => {
+      const problem = (error as Error).message
+      this.#failed = { count, problem }
+      const text = `could not write a snapshot of the cluster, and will try again: ${problem}`
+      logger.limited('snapshot-failed', { event: 'cluster-snapshot-failed' }, text)
+    }
+    const task = { everyMs: Math.min(intervalMs, CHECK_MS), signal: this.#closing.signal, onFailure }
+    tasks.start('cluster-snapshot', task, () => this.#check(intervalMs))
   }
 
   /** Why a restore would lack something: the snapshots keep failing, or have no room for it. */
@@ -72,38 +80,21 @@ export class Snapshots {
 
   close(): void {
     this.#closing.abort()
-    this.#timer?.cancel()
-  }
-
-  #schedule(): void {
-    const { clock, config } = this.#options.broker
-    const intervalMs = config.value('loggerhead.remote.snapshot.interval.ms')
-    if (intervalMs === 0 || this.#closing.signal.aborted) return
-    const check = () => void this.#check(intervalMs).then(() => this.#schedule())
-    this.#timer = clock.after(Math.min(intervalMs, CHECK_MS), check, 'cluster-snapshot')
   }
 
   async #check(intervalMs: number): Promise<void> {
-    const { cluster, clock, logger } = this.#options.broker
+    const { cluster, clock } = this.#options.broker
     const beganAt = clock.mono()
     if (!cluster.isController) [this.#failed, this.#excess] = [undefined, []]
     if (!cluster.isController || beganAt < this.#dueAt) return
-    try {
-      const store = this.#options.writableStore()
-      if (!store || cluster.clusterUuid === undefined) return
-      await this.#writeCluster(store)
-      // This comes first, so that the parts of attempts that keep failing do not pile up.
-      await this.#prune(store)
-      await this.#writeKv(store)
-      this.#dueAt = beganAt + intervalMs
-      this.#failed = undefined
-    } catch (error) {
-      if (this.#closing.signal.aborted) return
-      const problem = (error as Error).message
-      this.#failed = { count: (this.#failed?.count ?? 0) + 1, problem }
-      const text = `could not write a snapshot of the cluster, and will try again: ${problem}`
-      logger.limited('snapshot-failed', { event: 'cluster-snapshot-failed' }, text)
-    }
+    const store = this.#options.writableStore()
+    if (!store || cluster.clusterUuid === undefined) return
+    await this.#writeCluster(store)
+    // This comes first, so that the parts of attempts that keep failing do not pile up.
+    await this.#prune(store)
+    await this.#writeKv(store)
+    this.#dueAt = beganAt + intervalMs
+    this.#failed = undefined
   }
 
   async #writeCluster(store: ObjectStore): Promise<void> {

@@ -4,6 +4,7 @@ import { temporaryFolder } from '../../../test/support/live-broker.ts'
 import { loggedLines } from '../../../test/support/logged-lines.ts'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { MemoryObjectStore } from '../../../test/support/memory-object-store.ts'
+import { strictTasks } from '../../../test/support/strict-tasks.ts'
 import { createBroker } from '../../index.ts'
 import { StoreCheck } from './store-check.ts'
 
@@ -11,7 +12,13 @@ function start(fault: MemoryObjectStore['fault'], isReadOnly = false) {
   const clock = new ManualClock()
   const store = Object.assign(new MemoryObjectStore(clock), { fault })
   const { lines, logger } = loggedLines()
-  const check = new StoreCheck({ store, name: 'probes/1', clock, logger, isReadOnly: () => isReadOnly })
+  const check = new StoreCheck({
+    store,
+    name: 'probes/1',
+    tasks: strictTasks(clock),
+    logger,
+    isReadOnly: () => isReadOnly,
+  })
   return { check, store, clock, lines }
 }
 

@@ -1,5 +1,6 @@
 /** Defines the parts of a broker that tiered storage uses, and whose state its snapshots contain. */
 
+import type { BackgroundTasks } from '../../base/background-tasks.ts'
 import type { TurnBudget } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
 import type { OutputOf } from '../../coordinator/share-coordinator.ts'
@@ -21,6 +22,7 @@ export interface TieringContext extends SharedLogContext {
   readonly responses: PieceCacheOptions['memory']
   readonly turnBudget: TurnBudget
   readonly logger: Logger
+  readonly tasks: BackgroundTasks
   readonly store: KeyValueStore
   readonly subscriptions: SubscriptionStates | undefined
   readonly sharing: { readonly states: ShareStateReader }

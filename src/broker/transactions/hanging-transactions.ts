@@ -13,7 +13,8 @@
  *
  * A search costs one look at each partition. It sends nothing unless a transaction is open.
  */
-import { type Clock, type Timer, withinTime } from '../../base/clock.ts'
+import type { BackgroundTask, BackgroundTasks } from '../../base/background-tasks.ts'
+import { type Clock, withinTime } from '../../base/clock.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { FindTransactions, FoundTransactions } from '../../cluster/links/peer-messages.ts'
 import { PeerMethod } from '../../cluster/links/peer-methods.ts'
@@ -44,6 +45,7 @@ interface OpenTransaction {
 export interface HangingTransactionsOptions {
   readonly cluster: Cluster
   readonly clock: Clock
+  readonly tasks: BackgroundTasks
   readonly logger: CoordinatorLogger
   readonly transactions: TransactionCoordinator
   readonly participants: Participants
@@ -53,8 +55,7 @@ export interface HangingTransactionsOptions {
 
 export class HangingTransactions {
   readonly #options: HangingTransactionsOptions
-  #timer: Timer | undefined
-  #isClosed = false
+  readonly #task: BackgroundTask
 
   constructor(options: HangingTransactionsOptions) {
     this.#options = options
@@ -62,31 +63,25 @@ export class HangingTransactions {
       const known = await this.#findKnown(decode(FindTransactions, 0, body))
       return encode(FoundTransactions, 0, { known })
     })
-    this.#searchLater()
+    const onFailure = (error: unknown) => this.#noteFailure(error)
+    this.#task = options.tasks.start('hanging-transactions', { everyMs: INTERVAL_MS, onFailure }, () =>
+      this.#search(),
+    )
   }
 
   close(): void {
-    this.#isClosed = true
-    this.#timer?.cancel()
-  }
-
-  #searchLater(): void {
-    const run = async () => {
-      await this.#search().catch(error => this.#noteFailure(error))
-      if (!this.#isClosed) this.#searchLater()
-    }
-    this.#timer = this.#options.clock.after(INTERVAL_MS, () => void run(), 'hanging transactions')
+    this.#task.stop()
   }
 
   async #search(): Promise<void> {
     const { cluster, participants } = this.#options
     const all = openTransactionsIn(cluster.partitions)
-    while (!this.#isClosed) {
+    while (!this.#task.isStopped) {
       const open = takeFrom(all, QUESTION_SIZE)
       if (open.length === 0) return
       const known = await this.#inTime(this.#askCoordinators(open))
       const aborts = open
-        .filter((_, index) => !known.has(index) && !this.#isClosed)
+        .filter((_, index) => !known.has(index) && !this.#task.isStopped)
         .map(({ partition, producer, leaderEpoch }) =>
           participants.abortHanging(partition, producer, leaderEpoch),
         )
@@ -141,7 +136,7 @@ export class HangingTransactions {
 
   /** Logs a defect. Errors of the protocol are normal while leaders change, and the next search follows. */
   #noteFailure(error: unknown): void {
-    if (error instanceof KafkaError || this.#isClosed) return
+    if (error instanceof KafkaError || this.#task.isStopped) return
     this.#options.logger.limited(
       'hanging search',
       { err: error },

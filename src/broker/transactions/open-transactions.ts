@@ -1,5 +1,6 @@
 /** Builds the parts of a broker that serve transactions, and connects them with its cluster. */
 
+import type { BackgroundTasks } from '../../base/background-tasks.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { RetentionClock } from '../../base/retention-clock.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
@@ -21,6 +22,7 @@ export interface TransactionParts {
   readonly config: Config
   readonly agreement: SettingsAgreement
   readonly clock: Clock
+  readonly tasks: BackgroundTasks
   readonly time: RetentionClock
   readonly limitHits: LimitHits
   readonly cluster: Cluster
@@ -57,6 +59,7 @@ export function openTransactions(parts: TransactionParts, logger: CoordinatorLog
   })
   participants.coordinator = transactions
   const hanging = new HangingTransactions({
+    tasks: parts.tasks,
     cluster,
     clock,
     logger,
