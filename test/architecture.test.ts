@@ -17,10 +17,6 @@ const sources = files
   .filter(path => /^(src|test|benchmarks|scripts|compat-tests|examples|ui)\/.*\.ts$/.test(path))
   .map(path => new SourceFile(path))
 const product = sources.filter(file => file.path.startsWith('src/') && !file.isTest)
-/**
- * The table of feature levels. It imports nothing, and the table of calls between brokers names its levels.
- */
-const LEVELS = 'src/cluster/metadata/feature-level.ts'
 
 test('a folder imports only from those below it', () => {
   const order = [
@@ -110,7 +106,7 @@ test('inside these folders too, a folder imports only from those below it', () =
         continue
       }
       for (const { path, line } of file.imports) {
-        if (!path?.startsWith(`${parent}/`) || innerOf(path) === from || path === LEVELS) continue
+        if (!path?.startsWith(`${parent}/`) || innerOf(path) === from) continue
         if (rankOf(innerOf(path)) >= rankOf(from))
           findings.push(`${file.path}:${line}: must not import ${path}`)
       }
@@ -131,7 +127,7 @@ test('the consensus core knows nothing of logs, and replicas know nothing of top
       .filter(({ path, isTest }) => path.startsWith(folder) && !isTest)
       .flatMap(({ path, imports }) =>
         imports
-          .filter(one => one.path && one.path !== LEVELS && !pattern.test(one.path))
+          .filter(one => one.path && !pattern.test(one.path))
           .map(one => `${path}:${one.line}: must not import ${one.path}`),
       ),
   )

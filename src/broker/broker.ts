@@ -178,8 +178,7 @@ export interface Broker {
    * connects with its first request.
    *
    * Its requests fail with SASL_AUTHENTICATION_FAILED once the user is deleted, and with a `ConnectionError`
-   * once this broker has stopped. Below feature level 9, a node of a cluster rejects with
-   * UNSUPPORTED_VERSION.
+   * once this broker has stopped.
    *
    * @example
    * const client = await broker.clientFor({ user: 'alice', host: '10.0.0.7' }, { clientId: 'registry' })

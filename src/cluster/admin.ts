@@ -19,9 +19,7 @@ import { raiseLevel } from './controller/level-change.ts'
 import { completeUserChanges } from './controller/user-lifecycle.ts'
 import type { ChangeMetadata } from './leadership/assignments.ts'
 import type { AccessChange } from './metadata/access-records.ts'
-import { FeatureLevel } from './metadata/feature-level.ts'
 import type { Metadata, TopicImage } from './metadata/metadata.ts'
-import type { MetadataChange } from './metadata/metadata-records.ts'
 import type { Authorship, StoredConfigs } from './metadata/resource-configs.ts'
 import type { ProducerIds } from './partitions/producer-ids.ts'
 
@@ -39,8 +37,6 @@ export interface ClusterAdminOptions {
   /** Waits until the partitions of a topic are open. */
   whenUsable: (topic: TopicImage | undefined) => Promise<unknown>
   reservedTopics: ReadonlyMap<string, number> | undefined
-  /** Returns the record of the cluster's UUID, if it needs one to reach a feature level. */
-  uuidChanges: (level: number) => MetadataChange[]
 }
 
 /** Allows every operation. Used if no quota applies. */
@@ -130,13 +126,9 @@ export class ClusterAdmin {
     })
   }
 
-  /**
-   * Changes who may do what: users, access rules and tokens. Rejects with UNSUPPORTED_VERSION if the feature
-   * level of the cluster is too low.
-   */
+  /** Changes who may do what: users, access rules and tokens. */
   changeAccess<T>(decide: () => { changes: readonly AccessChange[]; result: T }): Promise<T> {
     return this.#change(() => {
-      this.#metadata.requireLevel(FeatureLevel.ACCESS_RULES)
       const { changes, result } = decide()
       return { changes: completeUserChanges(changes, this.#metadata, this.#options.random), result }
     })
@@ -153,8 +145,7 @@ export class ClusterAdmin {
   /** Raises the feature level. With `validateOnly`, only checks whether that is possible. */
   async raiseLevel(level: number, validateOnly: boolean): Promise<void> {
     await this.#change(() => {
-      const uuid = this.#options.uuidChanges(level)
-      const changes = [...raiseLevel(this.#metadata, level, this.#options.reservedTopics), ...uuid]
+      const changes = raiseLevel(this.#metadata, level, this.#options.reservedTopics)
       return { changes: validateOnly ? [] : changes, result: undefined }
     })
   }

@@ -28,7 +28,6 @@ import { PreferredLeaders } from './leadership/preferred-leaders.ts'
 import { PeerMethod } from './links/peer-methods.ts'
 import { type PeerMetadata, Peers } from './links/peers.ts'
 import { canServe } from './membership/cluster-store.ts'
-import { followUuid, uuidChanges } from './membership/cluster-uuid.ts'
 import { type MetadataReplica, Quorum } from './membership/quorum.ts'
 import { type OwnRegistration, Registration } from './membership/registration.ts'
 import { type LevelRange, OWN_LEVELS } from './metadata/feature-level.ts'
@@ -150,7 +149,6 @@ export class Cluster {
       placementOf: topic => this.assignments.placementOf(topic),
       whenUsable: topic => this.whenUsable(topic),
       reservedTopics: options.reservedTopics,
-      uuidChanges: level => uuidChanges(options, level, quorum?.admission.knownUuid),
     })
   }
 
@@ -188,7 +186,7 @@ export class Cluster {
     return this.#options.clusterId.value
   }
 
-  /** Tells clusters with the same id apart. Undefined below feature level 6. */
+  /** Tells clusters with the same id apart. Undefined until this node has joined. */
   get clusterUuid(): string | undefined {
     return this.#options.clusterId.uuid
   }
@@ -358,7 +356,6 @@ export class Cluster {
     )
     this.metadata.replayAll(changes)
     this.metadata.place = place
-    this.#quorum?.gossip.tryStart()
     this.#quorum?.events.findRemoval()
     if (!this.#isOpen) return this.#followAsStranger(changes)
     const work = deleted.map(topic => {
@@ -370,7 +367,6 @@ export class Cluster {
       if (change.type === 'partition' && change.value) grown.add(change.topicId)
       else if (change.type === 'config') this.#applyConfigs(change.resourceType, change.resourceName)
       else if (change.type === 'featureLevel') this.#applyLevel()
-      else if (change.type === 'clusterUuid') work.push(followUuid(this.#options))
       else if (change.type === 'broker') this.#registration.replayed(change.nodeId, change.value)
     }
     work.push(...this.assignments.follow(changes))
@@ -441,7 +437,6 @@ export class Cluster {
 
   #peerMetadata(): PeerMetadata {
     return {
-      requireLevel: level => this.metadata.requireLevel(level),
       controllerId: () => this.controllerId,
       replayedEnd: () => this.#log.replayedEnd,
       whenReplayed: end => this.#log.whenReplayed(end),
@@ -487,7 +482,7 @@ export class Cluster {
       quorum,
       lostReplicas: () => this.lostReplicas?.report ?? [],
       change: decide => this.#log.change(() => ({ changes: decide(), result: undefined })),
-      followBrokers: () => this.assignments.followBrokers(),
+      replaceLost: () => this.assignments.replaceLost(),
     })
   }
 

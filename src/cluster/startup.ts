@@ -16,7 +16,7 @@ import type { ClusterOptions } from './cluster-options.ts'
 import { requireFit } from './controller/level-change.ts'
 import type { Assignments } from './leadership/assignments.ts'
 import type { FirstLeaders } from './leadership/first-leaders.ts'
-import { followUuid, prepareIdentity } from './membership/cluster-uuid.ts'
+import { prepareIdentity } from './membership/cluster-uuid.ts'
 import type { Quorum } from './membership/quorum.ts'
 import type { Registration } from './membership/registration.ts'
 import type { LevelRange } from './metadata/feature-level.ts'
@@ -170,7 +170,6 @@ async function join(
   await quorum.open(replica, registration.image, !knownTopics)
   await registration.done
   quorum.isStarting = false
-  await followUuid(options)
   for (const directory of options.directories)
     await directory.settleUnknown(one => fateOfUnknown({ partitions, metadataLog }, one, directory))
 }

@@ -13,7 +13,7 @@ const ALICE = { user: 'alice', clientHost: '10.0.0.1', clientPort: 0, listenerNa
  */
 function openTunnels() {
   const clock = new ManualClock()
-  const metadata = { requireLevel() {}, controllerId: () => 1, replayedEnd: () => 0, async whenReplayed() {} }
+  const metadata = { controllerId: () => 1, replayedEnd: () => 0, async whenReplayed() {} }
   const peers = new Peers(1, metadata)
   const served: Connection[] = []
   const read: Buffer[] = []

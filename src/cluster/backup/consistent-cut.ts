@@ -11,7 +11,6 @@ import type { Cut, CutLog } from '../../storage/directory/cut-files.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import type { ReplicaCheckpoint } from '../../storage/log/replica-checkpoint.ts'
-import { FeatureLevel } from '../metadata/feature-level.ts'
 import { type Metadata, nodesOf } from '../metadata/metadata.ts'
 import type { MetadataLog } from '../metadata/metadata-log.ts'
 import type { Partitions } from '../partitions/partitions.ts'
@@ -62,10 +61,6 @@ const names = new WeakMap<PartitionLog, string>()
 export async function findMoment(options: CutOptions): Promise<Moment> {
   const { cluster, clock, newId } = options
   if (!cluster.hasOthers) return ownMoment(options)
-  if (cluster.metadata.featureLevel < FeatureLevel.CONSISTENT_CUT) {
-    const flaw = `the cluster has feature level ${cluster.metadata.featureLevel}; run loggerhead cluster upgrade`
-    return { ...ownMoment(options), flaws: [flaw] }
-  }
   let moment: Moment | undefined
   const ends = await findEnds(cluster, newId(), async metadataEnd => {
     await withinPause(clock, cluster.metadataLog.whenReplayed(metadataEnd))

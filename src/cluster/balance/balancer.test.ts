@@ -9,7 +9,6 @@ import { decode, encode } from '../../protocol/codec.ts'
 import { BrokerMetadataValue } from '../../protocol/internal/cluster-metadata.ts'
 import { ZERO_UUID } from '../../protocol/schema.ts'
 import { differenceOf, nextStep, reassign } from '../controller/reassignment.ts'
-import { FeatureLevel, LEVEL_FEATURE } from '../metadata/feature-level.ts'
 import {
   ConfigResource,
   DRAINED_BROKERS,
@@ -50,14 +49,9 @@ class World {
   readonly balancer: Balancer
   isController = true
 
-  constructor(
-    brokers: number,
-    settings: Partial<BalanceSettings> = {},
-    level: number = FeatureLevel.BALANCER,
-  ) {
+  constructor(brokers: number, settings: Partial<BalanceSettings> = {}) {
     const { metadata, clock, dead } = this
     const value = decode(BrokerMetadataValue, 0, encode(BrokerMetadataValue, 0, EMPTY_BROKER))
-    this.apply([{ type: 'featureLevel', name: LEVEL_FEATURE, level }])
     for (let nodeId = 1; nodeId <= brokers; nodeId++) this.apply([{ type: 'broker', nodeId, value }])
     const seen = (nodeId: number) => {
       const isDrained = drainedOf(metadata).includes(nodeId)
@@ -170,7 +164,6 @@ test('a balanced cluster is planned once, and again only after a change', async 
 test.each([
   ['in the mode off', () => new World(4, { mode: 'off' })],
   ['in the mode leaders', () => new World(4, { mode: 'leaders' })],
-  ['at an earlier feature level', () => new World(4, {}, FeatureLevel.BALANCER - 1)],
   ['on a broker that is not the controller', () => Object.assign(new World(4), { isController: false })],
 ])('nothing moves %s', async (_, make) => {
   const world = make().create('t', around(3, 8))

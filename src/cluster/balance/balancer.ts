@@ -23,7 +23,6 @@ import type { Placement } from '../controller/controller.ts'
 import { reservedNameOf } from '../controller/level-change.ts'
 import { differenceOf, reassign } from '../controller/reassignment.ts'
 import { losesStore } from '../membership/cluster-store.ts'
-import { FeatureLevel } from '../metadata/feature-level.ts'
 import { drainedOf, goalOf, isReassigning, type Metadata, type TopicImage } from '../metadata/metadata.ts'
 import { type MetadataChange, type PartitionImage, PlacedBy } from '../metadata/metadata-records.ts'
 import {
@@ -163,8 +162,8 @@ export class Balancer {
 
   /** Does a bounded amount of work, and returns the time until the next. */
   async #work(): Promise<number> {
-    const { metadata, clock, isController, settings, change } = this.#options
-    if (!isController() || metadata.featureLevel < FeatureLevel.BALANCER) {
+    const { clock, isController, settings, change } = this.#options
+    if (!isController()) {
       this.#awaySince.clear()
       this.#brokers = ''
       this.postpone()

@@ -6,12 +6,11 @@
 import { expect, test } from 'vitest'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
 import { alterConfigs } from '../../client/admin/configs.ts'
-import { raiseFeature } from '../../client/admin/features.ts'
 import { reassignPartitions } from '../../client/admin/reassignments.ts'
 import { unregisterNode } from '../../client/cluster-nodes.ts'
 import { createTopics } from '../../client/topics.ts'
 import { buildBatch } from '../../protocol/record.ts'
-import { FeatureLevel, LEVEL_FEATURE, OWN_LEVELS } from '../metadata/feature-level.ts'
+import { UPGRADED_FEATURE } from '../metadata/feature-level.ts'
 import { DRAINED_BROKERS, isReassigning, nodesOf, REMOVED_BROKERS } from '../metadata/metadata.ts'
 
 const QUICK = { 'loggerhead.balance.delay.ms': 500, 'loggerhead.balance.rebuild.ms': 2_000 }
@@ -80,26 +79,19 @@ test('partitions that a person has placed stay, and the others make up for it', 
     expect([countsOf(cluster, 'placed'), countsOf(cluster, 'moved')]).toEqual(['2,0,0', '1,0,0'])
   }, QUICK))
 
-test('an upgraded cluster moves replicas only when it is told to', () =>
-  SimulatedCluster.play(
-    async cluster => {
-      cluster.levels = OWN_LEVELS
-      for (const id of [1, 2]) {
-        await cluster.brokers.get(id)!.close()
-        cluster.hosts.get(id)!.kill()
-        await cluster.start(id)
-      }
-      await createWithoutThird(cluster)
-      await raiseFeature(cluster.client, LEVEL_FEATURE, FeatureLevel.BALANCER)
-      await cluster.pause(3_000)
-      expect(countsOf(cluster, 't')).toBe('3,3,0')
-      await setForAll(cluster, 'loggerhead.balance', 'all')
-      await cluster.until(() => countsOf(cluster, 't') === '2,2,2')
-    },
-    QUICK,
-    1,
-    { ...OWN_LEVELS, newest: FeatureLevel.BALANCER - 1 },
-  ))
+test('a cluster that once ran without a balancer moves replicas only when it is told to', () =>
+  SimulatedCluster.play(async cluster => {
+    const { controllerId } = cluster.brokers.get(1)!.context.cluster
+    await cluster.brokers.get(controllerId)!.context.cluster.metadataLog.change(() => ({
+      changes: [{ type: 'featureLevel', name: UPGRADED_FEATURE, level: 9 }],
+      result: undefined,
+    }))
+    await createWithoutThird(cluster)
+    await cluster.pause(3_000)
+    expect(countsOf(cluster, 't')).toBe('3,3,0')
+    await setForAll(cluster, 'loggerhead.balance', 'all')
+    await cluster.until(() => countsOf(cluster, 't') === '2,2,2')
+  }, QUICK))
 
 test('a broker whose disk is nearly full loses replicas', () =>
   SimulatedCluster.play(async cluster => {

@@ -120,7 +120,7 @@ export class Controller {
     const given = [...topic.assignments]
     const assignments =
       given.length > 0 ? this.#checkAssignments(topic, given, place) : this.#assign(topic, place)
-    const placedBy = placerOf(this.#metadata, given.length > 0)
+    const placedBy = placerOf(given.length > 0)
     const isExempt = this.#isExempt(name, assignments.length)
     if (!isExempt) requireRoomForTopic(this.#settings.topicsMax, this.#metadata)
     requireSmallTopic(assignments.length, this.#settings.partitionsMax)
@@ -194,7 +194,7 @@ export class Controller {
       const owner = this.#metadata.topicOwners.ownerOf(topic.topicId)
       requireShareOfReplicas(owner, nodes, this.#settings.partitionsMax, this.#metadata)
     }
-    const placedBy = placerOf(this.#metadata, assignments !== null)
+    const placedBy = placerOf(assignments !== null)
     return nodes.map((replicas, i) => addPartition(topic.topicId, present + i, replicas, place, placedBy))
   }
 

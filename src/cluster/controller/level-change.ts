@@ -4,13 +4,7 @@
 import { KafkaError } from '../../protocol/errors.ts'
 import { DataFolderError } from '../../storage/directory/data-folder.ts'
 import { findLevelFault, type PeerLevels } from '../links/peer-levels.ts'
-import {
-  FeatureLevel,
-  LEVEL_FEATURE,
-  type LevelRange,
-  levelsOf,
-  UPGRADED_FEATURE,
-} from '../metadata/feature-level.ts'
+import { LEVEL_FEATURE, type LevelRange, levelsOf } from '../metadata/feature-level.ts'
 import type { Metadata } from '../metadata/metadata.ts'
 import type { MetadataChange } from '../metadata/metadata-records.ts'
 
@@ -42,11 +36,7 @@ export function raiseLevel(
     )
   }
   const tooOld = [...metadata.registrations].filter(([, broker]) => levelsOf(broker).newest < level)
-  if (tooOld.length === 0) {
-    const raised = { type: 'featureLevel', name: LEVEL_FEATURE, level } as const
-    const getsBalancer = featureLevel < FeatureLevel.BALANCER && level >= FeatureLevel.BALANCER
-    return getsBalancer ? [{ ...raised, name: UPGRADED_FEATURE, level: featureLevel }, raised] : [raised]
-  }
+  if (tooOld.length === 0) return [{ type: 'featureLevel', name: LEVEL_FEATURE, level }]
   const names = tooOld.map(([nodeId, broker]) => `broker ${nodeId} (up to ${levelsOf(broker).newest})`)
   throw refusal(
     `Some registered brokers do not support level ${level} yet: ${names.join(', ')}. Start a newer version of Loggerhead there first.`,

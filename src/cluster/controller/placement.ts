@@ -14,7 +14,6 @@
  */
 import type { Random } from '../../base/random.ts'
 import { KafkaError } from '../../protocol/errors.ts'
-import { FeatureLevel } from '../metadata/feature-level.ts'
 import type { Metadata } from '../metadata/metadata.ts'
 import { PlacedBy } from '../metadata/metadata-records.ts'
 
@@ -142,9 +141,9 @@ export function directoriesOf(metadata: Metadata): (nodeId: number) => string {
   }
 }
 
-/** Returns how a partition records who has chosen its brokers. Earlier feature levels do not record it. */
-export function placerOf({ featureLevel }: Metadata, isByPerson: boolean): number {
-  return isByPerson && featureLevel >= FeatureLevel.BALANCER ? PlacedBy.PERSON : PlacedBy.CLUSTER
+/** Returns how a partition records who has chosen its brokers. */
+export function placerOf(isByPerson: boolean): number {
+  return isByPerson ? PlacedBy.PERSON : PlacedBy.CLUSTER
 }
 
 /** Throws the error for the client if a list of replicas is empty, or names a broker twice or a stranger. */

@@ -1,5 +1,5 @@
 /**
- * The frames of gossip. Brokers send them from the feature level `GOSSIP` on.
+ * The frames of gossip.
  *
  *     GOSSIP                            a message of SWIM (`message`)
  *     CLAIMS_DIGEST ─► RELAYED_CLAIMS   how far the sender knows each broker's claims; the claims of a broker
@@ -8,7 +8,7 @@
 import { decodeFrom } from '../../protocol/codec.ts'
 import { arrayOf, bool, float64, int8, int32, int64, struct, uint32 } from '../../protocol/schema.ts'
 import { encodeMessage, type Frame, FrameKind } from '../links/peer-frame.ts'
-import { define, Leaders, wallMs } from '../links/peer-messages.ts'
+import { define, Leaders } from '../links/peer-messages.ts'
 import { MESSAGE_TYPES, type Message, STATUSES } from './message.ts'
 
 const Gossip = define('Gossip', {
@@ -29,7 +29,8 @@ const Gossip = define('Gossip', {
       busyShare: float64,
     }).nullable(),
   }),
-  wallMs: wallMs.tagged(0),
+  /** The sender's wall clock, for `RetentionClock`; −1 if the message has none. */
+  wallMs: int64,
 })
 
 /** `run` and `number` are those of the last LEADERS that a broker has sent. */

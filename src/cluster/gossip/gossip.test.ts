@@ -5,7 +5,6 @@ import { describeMembers } from '../../client/cluster-members.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { Metadata } from '../../protocol/messages/metadata.ts'
 import { UnregisterBroker } from '../../protocol/messages/unregister-broker.ts'
-import { FeatureLevel } from '../metadata/feature-level.ts'
 import { encodeGossip } from './gossip-messages.ts'
 import { NOBODY } from './message.ts'
 
@@ -120,17 +119,3 @@ test('the controller does not remove a broker that only others reach', () =>
     await cluster.pause(3_000)
     await expectNoRemoval(cluster, controller, victim)
   }))
-
-test('below the feature level for gossip, brokers believe only their own links', () =>
-  SimulatedCluster.play(
-    async cluster => {
-      await cluster.createTopic('t', [[3]])
-      cut(cluster, 1, 3)
-      await cluster.pause(3_000)
-      expect(gossipOf(cluster, 1).statusOf(2)).toBeUndefined()
-      expect(await toldBy(cluster, 1)).toEqual({ brokers: [1, 2], leaders: [-1], offline: [3] })
-    },
-    {},
-    1,
-    { oldest: FeatureLevel.FIRST, newest: FeatureLevel.GOSSIP - 1 },
-  ))

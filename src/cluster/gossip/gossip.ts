@@ -6,9 +6,8 @@
  * - It adds brokers to those that this one reaches, with their claims (`leader-hints`).
  * - It makes a silent link send heartbeats. The link then finds out for itself whether it works.
  *
- * Invariant: a broker whose link works is up, whatever gossip says. So if all gossip is lost, the cluster
- * works as it does below the feature level `GOSSIP`: all brokers exchange heartbeats, and each believes its
- * own links.
+ * Invariant: a broker whose link works is up, whatever gossip says. So if all gossip is lost, all brokers
+ * exchange heartbeats, and each believes its own links.
  */
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Random } from '../../base/random.ts'
@@ -28,8 +27,6 @@ export interface GossipOptions {
   random: Random
   /** A partner that is silent for this time counts as lost. It is also the period of SWIM. */
   timeoutMs: number
-  /** Returns whether the feature level of the cluster allows gossip. */
-  isAllowed: () => boolean
   /** Called with the wall clock of the sender of each message. */
   onClock: (nodeId: number, wallMs: number) => void
 }
@@ -58,7 +55,7 @@ export class Gossip {
     this.hints = new LeaderHints({ ...options, pick: () => this.#swim.pick() })
   }
 
-  get isOn(): boolean {
+  get #isOn(): boolean {
     return this.#state === 'on'
   }
 
@@ -77,22 +74,16 @@ export class Gossip {
     return (this.isUp(nodeId) && this.#swim.find(nodeId)?.load) || undefined
   }
 
-  /** Begins to gossip if that is allowed by now, and if there is anybody to gossip with. */
-  tryStart(): void {
-    const { isAllowed, links } = this.#options
-    if (this.#state === 'off' && isAllowed() && links.alive.length > 0) this.#start()
-  }
-
   /** Called when a broker can be reached. */
   connected(nodeId: number): void {
-    if (this.isOn) this.#step(now => this.#swim.linked(nodeId, now))
-    else this.tryStart()
+    if (this.#isOn) this.#step(now => this.#swim.linked(nodeId, now))
+    else if (this.#state === 'off') this.#start()
     this.#review(nodeId)
   }
 
   /** Called when a link is lost, and before its claims are forgotten. `isGone`: nothing listens there. */
   lost(nodeId: number, isGone: boolean): void {
-    if (this.isOn) this.#step(now => this.#swim.unlinked(nodeId, isGone, now))
+    if (this.#isOn) this.#step(now => this.#swim.unlinked(nodeId, isGone, now))
     this.#review(nodeId)
     this.hints.lost(nodeId)
   }
@@ -100,9 +91,9 @@ export class Gossip {
   /** Takes in a frame if it belongs to gossip, and returns whether it does. */
   receive(nodeId: number, frame: Frame): boolean {
     if (frame.kind !== FrameKind.GOSSIP) return this.hints.receive(nodeId, frame)
-    // The sender knows that the feature level is high enough. This broker may not have replayed that yet.
+    // The first frame may arrive before the link in the other direction is open.
     if (this.#state === 'off') this.#start()
-    if (!this.isOn) return true
+    if (!this.#isOn) return true
     const message = decodeGossip(frame)
     this.#options.onClock(nodeId, message.wallMs)
     this.#step(now => this.#swim.receive(nodeId, message, now))
@@ -111,7 +102,7 @@ export class Gossip {
 
   /** Tells the others that this broker stops on purpose. */
   leave(): void {
-    if (this.isOn) this.#step(now => this.#swim.leave(this.#options.links.alive, now))
+    if (this.#isOn) this.#step(now => this.#swim.leave(this.#options.links.alive, now))
   }
 
   close(): void {

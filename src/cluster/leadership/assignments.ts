@@ -15,7 +15,6 @@ import { MemberChanges } from '../membership/member-changes.ts'
 import { MetadataVoters } from '../membership/metadata-voters.ts'
 import type { Quorum } from '../membership/quorum.ts'
 import { VoterChanges } from '../membership/voter-changes.ts'
-import { FeatureLevel } from '../metadata/feature-level.ts'
 import { DRAINED_BROKERS, listOnlyIn, type Metadata, type TopicImage } from '../metadata/metadata.ts'
 import type { MetadataChange, ReplicaImage } from '../metadata/metadata-records.ts'
 import type { Partitions } from '../partitions/partitions.ts'
@@ -232,28 +231,22 @@ export class Assignments {
     if (quorum && !quorum.replicas.leaders.of(topic.topicId, index))
       await firstLeaders.wait(topic.topicId, new Set([index]))
     // The brokers that were left out may be running again, with empty folders.
-    if (isForced && everywhereTopics.includes(topic.name)) await this.followBrokers()
+    if (isForced && everywhereTopics.includes(topic.name)) await this.replaceLost()
   }
 
   async #findBest(topic: TopicImage, index: number): Promise<ReplicaImage | undefined> {
-    const { quorum, metadata } = this.#options
+    const { quorum } = this.#options
     const isAlive = (nodeId: number) => this.#isAlive(nodeId)
     const left = this.#controller.votersLeft(topic, index, isAlive)
-    // Brokers of earlier builds cannot be asked, but a single voter needs no comparison.
-    if (!quorum || (metadata.featureLevel < FeatureLevel.SELF_REPAIR && left.length === 1)) return left[0]
-    if (left.length * 2 > topic.partitions[index]!.voters.length) return left[0]
-    metadata.requireLevel(FeatureLevel.SELF_REPAIR)
+    if (!quorum || left.length * 2 > topic.partitions[index]!.voters.length) return left[0]
     return findBestCopy(topic, index, isAlive, quorum.peers)
   }
 
-  /** Begins the moves that follow from a change of the brokers: some are new or gone, or have lost a disk. */
-  async followBrokers(): Promise<void> {
-    await this.#replaceLost()
-    await this.#changeInBackground(() => this.#controller.spread(this.#options.placement()))
-  }
-
-  /** Looks at the partitions only if a replica is lost, and then at a few of them in each turn. */
-  async #replaceLost(): Promise<void> {
+  /**
+   * Begins to replace the replicas that brokers have reported as lost. Looks at the partitions only if there
+   * are any, and then at a few of them in each turn.
+   */
+  async replaceLost(): Promise<void> {
     const { metadata, clock, changeInBackground } = this.#options
     // In the controller's turn, the metadata includes all earlier changes.
     const isDue = await changeInBackground(() => {
@@ -273,15 +266,11 @@ export class Assignments {
 
   /** Removes a broker that is drained, or gone for good. It must have no replicas any more. */
   async unregister(nodeId: number): Promise<void> {
-    const { change, metadata } = this.#options
-    await change(() => {
+    await this.#options.change(() => {
       const forgotten = this.#controller.unregister(nodeId, id => this.#isAlive(id))
       const withdrawn = this.#voters ? this.voterChanges.withdraw(nodeId) : []
-      if (withdrawn.length > 0) metadata.requireLevel(FeatureLevel.VOTER_CHANGES)
       return { changes: [...forgotten, ...withdrawn], result: undefined }
     })
-    // A controller that has unregistered itself hands over, and its successor does this.
-    await this.followBrokers().catch(() => {})
   }
 
   /** Adapts the replicas of this broker to changes of the metadata. Returns the work that takes time. */
@@ -289,8 +278,6 @@ export class Assignments {
     const { metadata, partitions } = this.#options
     this.#voters?.replayed()
     if (changes.length > 0) this.#reassignments?.watch()
-    // Moves that needed a higher level can begin now. Only the controller can do that.
-    if (changes.some(({ type }) => type === 'featureLevel')) this.followBrokers().catch(() => {})
     return changes.flatMap(change => {
       const topic = change.type === 'partition' ? metadata.findTopicById(change.topicId) : undefined
       if (change.type !== 'partition' || !topic?.partitions[change.index]) return []

@@ -9,7 +9,6 @@ import type { Placement } from '../controller/controller.ts'
 import { placerOf, requireKnownNodes } from '../controller/placement.ts'
 import { abandonLost, nextStep, reassign, replaceLost } from '../controller/reassignment.ts'
 import { losesStore } from '../membership/cluster-store.ts'
-import { FeatureLevel } from '../metadata/feature-level.ts'
 import {
   drainedOf,
   goalOf,
@@ -103,9 +102,8 @@ export class ReplicaController {
     // Somebody has asked for fewer replicas, and the balancer must not add them again.
     const isLowered =
       wanted.length < leastFactor && (wanted.length < goal.length || image.placedBy === PlacedBy.PERSON)
-    const placed = { ...image, placedBy: placerOf(this.#metadata, isByPerson || isLowered) }
+    const placed = { ...image, placedBy: placerOf(isByPerson || isLowered) }
     if (isPresent && placed.placedBy === image.placedBy) return []
-    this.#metadata.requireLevel(FeatureLevel.VOTER_CHANGES)
     const value = isPresent ? placed : reassign(placed, wanted, nodeId => place.directoryOn(nodeId))
     return [{ type: 'partition', topicId: topic.topicId, index: partitionIndex, value }]
   }
@@ -122,8 +120,7 @@ export class ReplicaController {
         caughtUp,
         isLost: replica => this.#metadata.isLost(replica, topicId, index),
         isDamaged: replica => this.#metadata.isDamaged(replica, topicId, index),
-        keepsObservers:
-          this.#everywhere.includes(topic!.name) && this.#metadata.featureLevel >= FeatureLevel.OBSERVERS,
+        keepsObservers: this.#everywhere.includes(topic!.name),
         directoryOn: nodeId => place.directoryOn(nodeId),
       })
       return value ? { type: 'partition' as const, topicId, index, value } : []
@@ -135,7 +132,6 @@ export class ReplicaController {
    * replica stays as it is: nobody has its records.
    */
   replaceLost(topicIds: readonly string[]): MetadataChange[] {
-    if (this.#metadata.featureLevel < FeatureLevel.VOTER_CHANGES) return []
     const topics = topicIds.flatMap(topicId => this.#metadata.findTopicById(topicId) ?? [])
     return topics.flatMap(({ topicId, partitions }) =>
       partitions.flatMap((image, index) => {
@@ -146,27 +142,6 @@ export class ReplicaController {
         return { type: 'partition' as const, topicId, index, value: replaceLost(image) }
       }),
     )
-  }
-
-  /**
-   * Begins to move the topics that all brokers have to new brokers, and from those that are gone. Once there
-   * are observers, `MetadataVoters` does that.
-   */
-  spread({ directoryOn }: Placement): MetadataChange[] {
-    const { featureLevel } = this.#metadata
-    if (featureLevel < FeatureLevel.VOTER_CHANGES || featureLevel >= FeatureLevel.OBSERVERS) return []
-    const brokers = [...this.#metadata.brokers.keys()]
-    return this.#topicsEverywhere().flatMap(({ topicId, partitions }) => {
-      return partitions.flatMap((image, index) => {
-        const goal = goalOf(image)
-        const wanted = [
-          ...goal.filter(id => brokers.includes(id)),
-          ...brokers.filter(id => !goal.includes(id)),
-        ]
-        if (wanted.join() === goal.join()) return []
-        return { type: 'partition' as const, topicId, index, value: reassign(image, wanted, directoryOn) }
-      })
-    })
   }
 
   /** Returns the voters of a partition that can be reached, and still vote. */
@@ -185,7 +160,6 @@ export class ReplicaController {
     index: number,
     { best, mayBeEmpty, isAlive, place }: Recovery,
   ): MetadataChange[] {
-    this.#metadata.requireLevel(FeatureLevel.VOTER_CHANGES)
     const { topicId, name } = topic
     const image = this.#metadata.findTopicById(topicId)?.partitions[index]
     if (!image) throw new KafkaError('UNKNOWN_TOPIC_OR_PARTITION')

@@ -4,8 +4,8 @@
  * - The *cluster id* is the one that clients see. It comes from the settings, so two installations with the
  *   same settings have the same one. A broker with an empty folder derives a provisional id, and takes over
  *   that of the cluster that it joins: the settings may have changed since the cluster began.
- * - The *cluster UUID* is random, and tells such installations apart (`peer-admission`). A cluster that began
- *   below feature level 6 has none until it is upgraded.
+ * - The *cluster UUID* is random, and tells such installations apart (`peer-admission`). A broker has none
+ *   until it has founded or joined a cluster.
  *
  * Invariant: the getters return only what is on the disk.
  */

@@ -3,8 +3,7 @@ import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { Forwarding } from './forwarding.ts'
-import { encodeMessage, FrameKind, openFrame } from './peer-frame.ts'
-import { ForwardedRequest } from './peer-messages.ts'
+import { FrameKind, openFrame } from './peer-frame.ts'
 
 const kinds = { request: FrameKind.REQUEST, response: FrameKind.RESPONSE }
 const requestOf = (text: string) => ({
@@ -133,12 +132,6 @@ test('a response to the process before is not taken for the answer to a request'
   await restarted.receive(receiver.outbox.splice(0))
   await exchange(restarted, receiver)
   expect(restarted.outcomes).toEqual(['first', 'new'])
-})
-
-test('the request of a build without deadlines is served', async () => {
-  const receiver = new Peer()
-  await receiver.receive([encodeMessage(kinds.request, ForwardedRequest, { ...requestOf('old'), id: 1 })])
-  expect(receiver.served).toEqual(['old'])
 })
 
 test('a client gets an answer soon, although the broker that it asks was paused and lost its connections', () =>

@@ -57,8 +57,7 @@ const STALE_READING_MS = 2_000
 /** The lowest speed of another broker's clock, compared with this one. */
 const CLOCK_RATE_MIN = 0.9
 const ID_MAX = 0x7fff_ffff
-/** The clock id in messages of builds without deadlines, and in a request whose sender has no reading. */
-const NO_CLOCK = 0
+/** The clock id in a request whose sender has no reading. */
 const UNREAD_CLOCK = -1
 const NO_ANSWER: ForwardedResponse = { metadataEnd: -1, frame: Buffer.alloc(0) }
 
@@ -145,8 +144,8 @@ export class Forwarding {
     const link = loadOf(nodeId)
     const known = this.#readings.get(nodeId)
     const isStale = !known || pending.sentAt - known.readAt > STALE_READING_MS
-    // Without its body, the request is refused at less cost. Builds without flow control might serve it.
-    const isProbe = isStale && link?.hasFlowControl && pending.request.frame.length > SMALL_FRAME_BYTES
+    // Without its body, the request is refused at less cost.
+    const isProbe = isStale && pending.request.frame.length > SMALL_FRAME_BYTES
     const reading = isProbe ? undefined : known
     const request = isProbe ? { ...pending.request, frame: NO_ANSWER.frame } : pending.request
     const stream = streamOf(kinds.request, request.method, request.frame)
@@ -161,7 +160,7 @@ export class Forwarding {
 
   async #serve(nodeId: number, { id, clockId, deadline, ...request }: Request): Promise<void> {
     const { clock, kinds, send, serve } = this.#options
-    const isExpired = clockId !== NO_CLOCK && (clockId !== this.#clockId || clock.mono() >= deadline)
+    const isExpired = clockId !== this.#clockId || clock.mono() >= deadline
     let errorCode: number = isExpired ? ErrorCode.REQUEST_TIMED_OUT : ErrorCode.NONE
     let answer = NO_ANSWER
     try {
@@ -183,8 +182,7 @@ export class Forwarding {
     const pending = this.#pending.get(id)
     if (pending?.nodeId !== nodeId) return
     const readAt = this.#options.clock.mono()
-    if (clockId !== NO_CLOCK)
-      this.#readings.set(nodeId, { clockId, time, readAt, roundTripMs: readAt - pending.sentAt })
+    this.#readings.set(nodeId, { clockId, time, readAt, roundTripMs: readAt - pending.sentAt })
     if (isExpired && readAt < pending.resendUntil) {
       this.#send(id, pending)
       return

@@ -62,13 +62,6 @@ function pacedLink(): Link {
   return link
 }
 
-test('a broker that knows no PINGs gets each frame whole and at once', () => {
-  const link = new Link()
-  link.send('large', 1_000_000, 'a')
-  link.roundTrip(1)
-  expect([[...link.arrived.keys()], [...link.kinds]]).toEqual([['large'], [FrameKind.GROUPS]])
-})
-
 test('votes, small appends and requests overtake bulk data, but nothing overtakes its own stream', () => {
   const link = pacedLink()
   for (const stream of ['a', 'b', 'c']) link.send(`large ${stream}`, 300_000, stream)

@@ -33,8 +33,6 @@ export const PING = encodeFrame(FrameKind.PING, () => {})
 
 /** How busy the link to another broker is. */
 export interface LinkLoad {
-  /** Whether frames wait for room. If not, the window and the room are infinite. */
-  readonly hasFlowControl: boolean
   /** Time that a small frame and its answer need at the moment. */
   readonly roundTripMs: number
   /** Number of bytes that may be in flight. The link delivers them in about one round trip. */
@@ -64,8 +62,6 @@ interface Stream {
 }
 
 export class Outbox implements LinkLoad {
-  /** False until the first `ping`. Older builds answer none, so they get each frame whole and at once. */
-  hasFlowControl = false
   waitingBytes = 0
   readonly #connection: OutboxOptions['connection']
   readonly #clock: Clock
@@ -89,11 +85,11 @@ export class Outbox implements LinkLoad {
   }
 
   get windowBytes(): number {
-    return this.hasFlowControl ? this.#window.bytes : Infinity
+    return this.#window.bytes
   }
 
   get roomBytes(): number {
-    return this.hasFlowControl ? Math.max(0, this.#window.roomBytes) : Infinity
+    return Math.max(0, this.#window.roomBytes)
   }
 
   waitingBytesOf(stream: string): number {
@@ -117,9 +113,8 @@ export class Outbox implements LinkLoad {
     return true
   }
 
-  /** Asks the other broker for a PONG. Call it only if that broker knows PINGs and fragments. */
+  /** Asks the other broker for a PONG. */
   ping(): void {
-    this.hasFlowControl = true
     this.#window.pinged(this.#clock.mono())
     this.#connection.send(PING)
   }
@@ -202,7 +197,7 @@ export class Outbox implements LinkLoad {
 
   /** Returns whether a PING is due. If so, the caller must send it next. */
   #takePing(): boolean {
-    if (!this.hasFlowControl || !this.#window.isPingDue) return false
+    if (!this.#window.isPingDue) return false
     this.#window.pinged(this.#clock.mono())
     return true
   }

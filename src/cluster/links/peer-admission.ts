@@ -7,23 +7,18 @@
  * - Two brokers with data need the same cluster id and the same cluster UUID.
  * - A *new* broker has no data. It may be connected with brokers of several clusters, and takes part in no
  *   group until one of them has made it a voter or a learner (`bootstrap`).
- * - A folder from before the cluster got its UUID has none. It belongs to the cluster if the voters of the
- *   metadata name it, because that name is random too.
  *
  * Of two brokers that disagree, neither knows who has the wrong folder. So a broker gives up only while it
  * starts, and only if a majority of all brokers has proved to belong to one other cluster. Even then it
  * goes on if its own voters are a majority without those brokers, as after the removal of its founders.
  */
 import { type ClusterIdentity, describeCluster } from '../../base/cluster-identity.ts'
-import type { ReplicaId, Voters } from '../raft/voters.ts'
 import type { ClusterId } from './cluster-id.ts'
 
 /** The folders of a broker, as it describes them to others. */
 export interface FolderClaim {
   readonly isNew: boolean
   readonly clusterUuid: string | null
-  /** The name under which the broker votes on the metadata. */
-  readonly metadataReplica: ReplicaId
 }
 
 /** Another broker, as it has greeted this one or introduced itself. */
@@ -31,8 +26,7 @@ export interface PeerClaim {
   readonly nodeId: number
   readonly clusterId: string
   readonly isProvisional?: boolean
-  /** Null if the build of the broker knows no cluster UUIDs. */
-  readonly folder: FolderClaim | null
+  readonly folder: FolderClaim
   /** Whether the broker has refused the folders of this one. */
   readonly findsForeign?: boolean
 }
@@ -49,8 +43,6 @@ export interface PeerAdmissionOptions {
   roots: readonly string[]
   /** Returns the number of nodes that the settings or the metadata list, this one included. */
   brokers: () => number
-  /** Returns this broker's replica of the metadata log. */
-  metadata: () => { readonly id: ReplicaId; readonly voters: Voters }
   /** Returns whether the cluster of this broker's folders can go on without some nodes. */
   canDoWithout?: (nodeIds: readonly number[]) => boolean
   /** Called whenever a twin has proved the secret. */
@@ -79,19 +71,7 @@ export class PeerAdmission {
 
   /** The folders of this broker. */
   get claim(): FolderClaim {
-    const { clusterId, metadata } = this.#options
-    return { isNew: this.#isNew, clusterUuid: clusterId.uuid ?? null, metadataReplica: metadata().id }
-  }
-
-  /** Whether another broker has confirmed that this one is in the right cluster. Earlier builds cannot. */
-  get hasMembers(): boolean {
-    return [...this.#members].some(nodeId => this.#claims.get(nodeId)!.folder !== null)
-  }
-
-  /** The UUID of the cluster, if this broker or another member has one. */
-  get knownUuid(): string | undefined {
-    const others = Array.from(this.#members, nodeId => this.clusterOf(nodeId).clusterUuid)
-    return this.#options.clusterId.uuid ?? others.find(uuid => uuid !== undefined)
+    return { isNew: this.#isNew, clusterUuid: this.#options.clusterId.uuid ?? null }
   }
 
   /** Declares that this broker has no data. Called before it connects to others. */
@@ -104,10 +84,7 @@ export class PeerAdmission {
     this.#isNew = false
     const claims = [...this.#claims.values()]
     for (const claim of claims) this.note(claim)
-    // A new broker of an earlier build takes over the cluster id only in a handshake.
-    const isOutdated = (claim: PeerClaim) =>
-      !claim.folder && claim.clusterId !== this.#options.clusterId.value
-    return claims.filter(claim => isOutdated(claim) || this.isForeign(claim)).map(({ nodeId }) => nodeId)
+    return claims.filter(claim => this.isForeign(claim)).map(({ nodeId }) => nodeId)
   }
 
   /** Returns whether this broker may take in the messages of groups from another one. */
@@ -122,14 +99,10 @@ export class PeerAdmission {
 
   /** Returns whether both brokers have data, and from different clusters. */
   isForeign({ clusterId, isProvisional, folder, findsForeign }: PeerClaim): boolean {
-    if (this.#isNew || folder?.isNew) return false
+    if (this.#isNew || folder.isNew) return false
     const own = this.#options.clusterId
     if (findsForeign || (clusterId !== own.value && !isProvisional)) return true
-    // A build without UUIDs is refused from feature level 6 on. If this one has none, the other decides.
-    if (!folder || own.uuid === undefined) return false
-    if (folder.clusterUuid !== null) return folder.clusterUuid !== own.uuid
-    const { members, learners } = this.#options.metadata().voters
-    return ![...members, ...learners].includes(folder.metadataReplica)
+    return folder.clusterUuid !== own.uuid
   }
 
   /** Returns why this broker does not connect with another one, or null if their folders allow it. */
@@ -147,7 +120,7 @@ export class PeerAdmission {
     const refusal = this.refusalOf(claim)
     this.#claims.set(nodeId, claim)
     this.#silent.delete(nodeId)
-    if (refusal === null && !this.#isNew && !claim.folder?.isNew) this.#members.add(nodeId)
+    if (refusal === null && !this.#isNew && !claim.folder.isNew) this.#members.add(nodeId)
     else this.#members.delete(nodeId)
     if (!this.isForeign(claim)) return refusal
     this.noteForeign(claim)
@@ -172,7 +145,7 @@ export class PeerAdmission {
   /** Reports a broker of another cluster that has proved the secret, if it is a twin. Decides nothing. */
   noteForeign({ nodeId, clusterId, folder }: PeerClaim): void {
     if (clusterId === this.#options.clusterId.value)
-      this.#options.onTwin?.({ nodeId, clusterUuid: folder?.clusterUuid ?? null })
+      this.#options.onTwin?.({ nodeId, clusterUuid: folder.clusterUuid })
   }
 
   /** Notes that nobody has answered at the address of a broker. */
@@ -183,17 +156,15 @@ export class PeerAdmission {
   /** Returns whether a majority of all brokers belongs to another cluster than a connected broker does. */
   isOutvoted(nodeId: number): boolean {
     const { clusterId, clusterUuid } = this.clusterOf(nodeId)
-    // During an upgrade, only some members have the UUID.
     const differs = (other: ClusterIdentity) =>
-      other.clusterId !== clusterId ||
-      (other.clusterUuid ?? clusterUuid) !== (clusterUuid ?? other.clusterUuid)
+      other.clusterId !== clusterId || other.clusterUuid !== clusterUuid
     return this.#findMajority(claim => differs(identityOf(claim))) !== undefined
   }
 
   /** Finds brokers of one cluster that pass a test, and are a majority of all. */
   #findMajority(passes: (claim: PeerClaim) => boolean): PeerClaim[] | undefined {
     const counted = [...this.#claims.values()].filter(
-      claim => !this.#silent.has(claim.nodeId) && !claim.folder?.isNew && passes(claim),
+      claim => !this.#silent.has(claim.nodeId) && !claim.folder.isNew && passes(claim),
     )
     const clusters = Map.groupBy(counted, claim => describeCluster(identityOf(claim)))
     return [...clusters.values()].find(({ length }) => length * 2 > Math.max(2, this.#options.brokers()))
@@ -217,5 +188,5 @@ export class PeerAdmission {
 }
 
 function identityOf({ clusterId, folder }: PeerClaim): ClusterIdentity {
-  return { clusterId, clusterUuid: folder?.clusterUuid ?? undefined }
+  return { clusterId, clusterUuid: folder.clusterUuid ?? undefined }
 }

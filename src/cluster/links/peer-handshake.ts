@@ -5,15 +5,13 @@
  */
 import { isLoopbackIp } from '../../base/ip-address.ts'
 import type { Logger } from '../../base/logger.ts'
-import type { Address, Connection } from '../../base/network.ts'
+import type { Connection } from '../../base/network.ts'
 import type { Random } from '../../base/random.ts'
 import { decodeFrom } from '../../protocol/codec.ts'
 import type { DecodedOf } from '../../protocol/schema.ts'
 import { newUuid } from '../../protocol/uuid.ts'
-import { FeatureLevel } from '../metadata/feature-level.ts'
-import type { PeerClaim } from './peer-admission.ts'
 import { encodeMessage, type Frame, FrameKind, openFrame } from './peer-frame.ts'
-import { admitsUnlisted, findLevelFault, type PeerLevels } from './peer-levels.ts'
+import { findLevelFault } from './peer-levels.ts'
 import { type OwnIdentity, PROTOCOL_VERSION } from './peer-link.ts'
 import { Hello, Proof, Welcome } from './peer-messages.ts'
 import { isSameProof, proofOf } from './peer-proof.ts'
@@ -23,9 +21,10 @@ import { answerStrayClient, STRAY_CLIENT_TEXT } from './stray-client.ts'
 /** Number of requests of a Kafka client that are answered on one connection. */
 const STRAY_REQUESTS_MAX = 4
 
+type DecodedHello = DecodedOf<typeof Hello>
+
 export interface HandshakeOptions {
   own: OwnIdentity
-  servers: readonly { readonly nodeId: number | null }[]
   random: Random
   logger: Logger
 }
@@ -36,12 +35,10 @@ export class Handshake {
   readonly #connection: Connection
   /** Returns the id of the process that has answered at the address of a broker. */
   readonly #processAt: (nodeId: number) => string | undefined
-  #expected: { claim: PeerClaim; proof: Buffer } | undefined
+  #expected: { claim: DecodedHello; proof: Buffer } | undefined
   /** Whether the other broker is refused already. Its proof only shows that it is worth a report. */
   #isForeign = false
   #strayRequests = 0
-  /** Where the other broker accepts connections, if it has said so. */
-  address: Address | null = null
 
   constructor(
     options: HandshakeOptions,
@@ -53,8 +50,8 @@ export class Handshake {
     this.#processAt = processAt
   }
 
-  /** Takes in the next frame. Returns the id of the other broker when it has proved the secret. */
-  take(bytes: Buffer): number | undefined {
+  /** Takes in the next frame. Returns the greeting of the other broker when it has proved the secret. */
+  take(bytes: Buffer): DecodedHello | undefined {
     const answer = this.#expected ? undefined : answerStrayClient(bytes)
     if (answer) return void this.#turnAway(answer)
     const frame = openFrame(bytes)
@@ -77,7 +74,7 @@ export class Handshake {
     if (refusal !== null) throw new Error(refusal)
     // Only now, or a stranger could choose the address that this broker tells the others.
     this.#options.own.address.host ||= this.#connection.local.host
-    return claim.nodeId
+    return claim
   }
 
   #turnAway(answer: Buffer[]): void {
@@ -100,11 +97,11 @@ export class Handshake {
 
   #greet(frame: Frame): void {
     const { own, random, logger } = this.#options
+    requireOwnProtocol(frame)
     const hello = decodeFrom(frame.reader, Hello, 0)
-    const binding = bindingFor(own, this.#connection.channelBinding?.(), hello)
+    const binding = bindingFor(own.tls, this.#connection.channelBinding?.())
     const isUnbound = binding && !hello.bindsProof && this.#needsProof
     const refusal = this.#refusalOf(hello) ?? (isUnbound ? UNBOUND_PROOF : null)
-    this.address = hello.address
     const clusterId = own.clusterId.agreeWith(hello) ?? own.clusterId.value
     const nonce = newUuid(random)
     const text = {
@@ -118,7 +115,7 @@ export class Handshake {
     const address = { ...own.address, host: own.address.host || this.#connection.local.host }
     const welcome = {
       ...own,
-      ...this.#levelsFor(hello),
+      ...own.levels(),
       ...folders,
       address,
       refusal,
@@ -140,34 +137,19 @@ export class Handshake {
     this.#expected = { claim: { ...hello, clusterId }, proof: expected }
   }
 
-  /**
-   * Returns the levels to tell another broker. An earlier build stops when it hears of a level that it does
-   * not support, and cannot see that the level is that of a foreign folder. So this broker tells it the level
-   * only after another broker has confirmed the folder.
-   */
-  #levelsFor({ folder }: PeerClaim): PeerLevels {
-    const { levels, admission } = this.#options.own
-    return folder || admission.hasMembers ? levels() : { ...levels(), clusterLevel: 0 }
-  }
-
-  #refusalOf(hello: DecodedOf<typeof Hello>): string | null {
-    const { own, servers } = this.#options
+  #refusalOf(hello: DecodedHello): string | null {
+    const { own } = this.#options
     if (hello.processId === own.processId) return 'a broker needs no connection to itself'
-    if (hello.protocolVersion !== PROTOCOL_VERSION)
-      return `its version of Loggerhead is too ${hello.protocolVersion < PROTOCOL_VERSION ? 'old' : 'new'}: start the same version on both brokers`
     const misfit = own.admission.refusalOf(hello) ?? findLevelFault(hello, own.levels())
     if (misfit !== null) return misfit
     const known = this.#processAt(hello.nodeId) ?? hello.processId
     if (hello.nodeId === own.nodeId || known !== hello.processId)
       return `two brokers have the node.id ${hello.nodeId}`
-    const isUnlisted = servers.every(({ nodeId }) => nodeId !== null && nodeId !== hello.nodeId)
-    if (isUnlisted && !(hello.address && admitsUnlisted(own.levels())))
-      return `node ${hello.nodeId} is not in controller.quorum.voters, and others can join only from feature level ${FeatureLevel.OBSERVERS} on: run loggerhead cluster upgrade`
     return this.#distrustOf(hello)
   }
 
   /** Returns why no proof could show that the other side is a broker, or null if one can. */
-  #distrustOf(hello: DecodedOf<typeof Hello>): string | null {
+  #distrustOf(hello: DecodedHello): string | null {
     const { own } = this.#options
     const { host } = this.#connection.remote
     const subject = this.#connection.certificateSubject
@@ -179,4 +161,12 @@ export class Handshake {
       return 'it has a certificate, but no loggerhead.cluster.secret: set the same one on all nodes, or on none'
     return null
   }
+}
+
+/** Throws unless a greeting has this build's version, without which its other fields cannot be decoded. */
+function requireOwnProtocol({ reader }: Frame): void {
+  const version = reader.buffer.readInt16BE(reader.position)
+  if (version === PROTOCOL_VERSION) return
+  const age = version < PROTOCOL_VERSION ? 'old' : 'new'
+  throw new Error(`its version of Loggerhead is too ${age}: start the same version on both brokers`)
 }

@@ -4,7 +4,6 @@
  * The feature level of a cluster says which frames and which versions of them its brokers send
  * (`feature-level`). So two builds can talk if both support the level of their cluster.
  */
-import { FeatureLevel } from '../metadata/feature-level.ts'
 
 /** The feature levels of a broker, as it tells them to another one. */
 export interface PeerLevels {
@@ -29,11 +28,4 @@ export function findLevelFault(broker: PeerLevels, other: PeerLevels): string | 
   if (level > 0 && level < oldest)
     return `its version of Loggerhead is too new: it supports feature levels from ${oldest} on, and the cluster has ${level}. Start the version of the other brokers, and run: loggerhead cluster upgrade. Then start the new one`
   return null
-}
-
-/**
- * Returns whether a broker may connect with nodes that its settings do not list. Earlier builds would not.
- */
-export function admitsUnlisted({ clusterLevel }: PeerLevels): boolean {
-  return clusterLevel === 0 || clusterLevel >= FeatureLevel.OBSERVERS
 }

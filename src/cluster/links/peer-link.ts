@@ -35,7 +35,7 @@ import { bindingFor, explainFailure, needsProof, type PeerTls, UNBOUND_PROOF } f
  * Version of the handshake. It must be the same on both sides, so old and new brokers cannot work together
  * after it has changed. Add tagged fields instead. All later frames depend on the cluster's feature level.
  */
-export const PROTOCOL_VERSION = 2
+export const PROTOCOL_VERSION = 3
 /** Largest frame of a handshake. */
 export const HANDSHAKE_BYTES_MAX = 4 << 10
 /** While a broker cannot be reached, it is dialled after this time, which doubles up to the maximum. */
@@ -83,8 +83,6 @@ export interface PeerLinkOptions {
   clock: Clock
   random: Random
   timeoutMs: number
-  /** Returns whether all brokers know PINGs and fragments. */
-  hasFlowControl: () => boolean
   /**
    * Called when the other broker accepts frames, or when a link without an id has found it. It may be this
    * one.
@@ -121,8 +119,6 @@ export class PeerLink {
   #connection: Connection | undefined
   /** Undefined until the other broker accepts frames. */
   #outbox: Outbox | undefined
-  /** True if something was sent since the last heartbeat was due. */
-  #hasSent = false
   /** Ends the attempt to open a connection. Undefined while there is none. */
   #dialing: AbortController | undefined
   /** When the present attempt began, or its greeting was sent. */
@@ -190,23 +186,17 @@ export class PeerLink {
     return true
   }
 
-  /** Shows the other broker that this one is alive. Called at regular intervals. */
+  /** Shows the other broker that this one is alive, and measures the link. Called at regular intervals. */
   beat(): void {
-    if (!this.#ping() && !this.#hasSent) this.send(HEARTBEAT)
-    this.#hasSent = false
+    if (this.#outbox) {
+      this.#outbox.ping()
+      this.#count(PING)
+    } else this.droppedFrames++
   }
 
   /** Shows that this broker is alive, but sends no PING, which would ask for the same in return. */
   answerBeat(): void {
     this.send(HEARTBEAT)
-  }
-
-  /** Sends a PING, unless the other broker may not know it. Returns whether it did. */
-  #ping(): boolean {
-    if (!this.#outbox || !this.#options.hasFlowControl()) return false
-    this.#outbox.ping()
-    this.#count(PING)
-    return true
   }
 
   #ponged(outbox: Outbox): void {
@@ -215,7 +205,6 @@ export class PeerLink {
   }
 
   #count(parts: readonly Buffer[]): void {
-    this.#hasSent = true
     this.sentFrames++
     this.sentBytes += frameBytes(parts)
   }
@@ -377,7 +366,7 @@ export class PeerLink {
     this.#untried = []
     this.#processId = welcome.processId
     this.#outbox = new Outbox({ connection, clock, timeoutMs, roundTripMs: clock.mono() - this.#askedAt })
-    this.#ping()
+    this.beat()
     this.failures = 0
     this.#tried.resolve()
     this.#options.onReady(this, welcome)
@@ -424,7 +413,7 @@ type Welcomed = DecodedOf<typeof Welcome>
 
 function textOf(own: OwnIdentity, { nonce, binding }: Greeting, acceptor: Welcomed) {
   const dialer = { nodeId: own.nodeId, nonce }
-  return { clusterId: acceptor.clusterId, dialer, acceptor, binding: bindingFor(own, binding, acceptor) }
+  return { clusterId: acceptor.clusterId, dialer, acceptor, binding: bindingFor(own.tls, binding) }
 }
 
 function findProofFault(own: OwnIdentity, greeting: Greeting, welcome: Welcomed): string | null {

@@ -15,7 +15,6 @@ const frameOf = (text: string, bytes = 0) =>
   encodeFrame(FrameKind.LEADERS, writer => writer.string(text), [Buffer.alloc(bytes)])
 
 interface NodeOptions {
-  hasFlowControl?: boolean
   watches?: boolean
   /** Changes how the node connects. */
   connect?: (connect: Network['connect']) => Network['connect']
@@ -23,16 +22,14 @@ interface NodeOptions {
 
 /** Opens the links of one of two nodes. It greets the other one whenever they are connected. */
 async function openNode(simulation: Simulation, nodeId: number, options: NodeOptions = {}) {
-  const { hasFlowControl = true, connect = same => same } = options
+  const { connect = same => same } = options
   const { network, clock, random } = new SimulatedHost(simulation, `node-${nodeId}`).boot()
   const levels = () => ({ oldestLevel: 1, newestLevel: 1, clusterLevel: 1 })
-  const clusterId = new ClusterId('c')
-  const metadata = () => ({ id: `${nodeId}.disk`, voters: { version: 0, members: [], learners: [] } })
+  const clusterId = new ClusterId('c', { clusterUuid: 'u' })
   const admission = new PeerAdmission({
     clusterId,
     roots: ['/data'],
     brokers: () => 2,
-    metadata,
     onOutvoted() {},
   })
   const events: string[] = []
@@ -60,7 +57,6 @@ async function openNode(simulation: Simulation, nodeId: number, options: NodeOpt
       logger: silentLogger,
       pool: new BufferPool(),
       timeoutMs: 1_000,
-      hasFlowControl: () => hasFlowControl,
       hasController: () => true,
       isRegistered: () => true,
       isWatched: () => options.watches ?? true,
@@ -84,47 +80,14 @@ function play(story: (simulation: Simulation) => Promise<void>): Promise<void> {
   return simulation.schedule.finish(story(simulation), 120_000)
 }
 
-test.each([false, true])(
-  'a broker stays alive while one frame takes many timeouts (flow control: %s)',
-  hasFlowControl =>
-    play(async simulation => {
-      const [one, two] = [
-        await openNode(simulation, 1, { hasFlowControl }),
-        await openNode(simulation, 2, { hasFlowControl }),
-      ]
-      slowDown(simulation, 'node-1', ['node-2'])
-      await one.pause(2_000)
-      one.links.send(2, frameOf('large', 3_000_000), undefined, 'stream')
-      await one.pause(10_000)
-      expect([one.events, two.events]).toEqual([['introduction'], ['introduction', 'large']])
-    }),
-)
-
-test('without flow control, a broker sends nothing that an older build does not know', () =>
+test('a broker stays alive while one frame takes many timeouts', () =>
   play(async simulation => {
-    const kinds = new Set<FrameKind>()
-    const hasFlowControl = false
-    const one = await openNode(simulation, 1, {
-      hasFlowControl,
-      connect: connect => (address, begin, signal) =>
-        connect(
-          address,
-          connection => {
-            const send = connection.send.bind(connection)
-            connection.send = (parts: readonly Buffer[], onSent) => {
-              kinds.add(kindOf(parts))
-              send(parts, onSent)
-            }
-            return begin(connection)
-          },
-          signal,
-        ),
-    })
-    await openNode(simulation, 2, { hasFlowControl })
-    await one.pause(1_000)
-    one.links.send(2, frameOf('large', 1_000_000), undefined, 'stream')
-    await one.pause(1_000)
-    expect(kinds).toEqual(new Set([FrameKind.HELLO, FrameKind.PROOF, FrameKind.LEADERS, FrameKind.HEARTBEAT]))
+    const [one, two] = [await openNode(simulation, 1), await openNode(simulation, 2)]
+    slowDown(simulation, 'node-1', ['node-2'])
+    await one.pause(2_000)
+    one.links.send(2, frameOf('large', 3_000_000), undefined, 'stream')
+    await one.pause(10_000)
+    expect([one.events, two.events]).toEqual([['introduction'], ['introduction', 'large']])
   }))
 
 test('a link that nobody watches is silent, and only a check finds that it is cut', () =>

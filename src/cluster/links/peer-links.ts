@@ -35,7 +35,6 @@ import type { LinkLoad } from './outbox.ts'
 import { PeerEventLog } from './peer-event-log.ts'
 import { encodeFrame, type Frame, FrameKind, openFrame } from './peer-frame.ts'
 import { Handshake } from './peer-handshake.ts'
-import { admitsUnlisted } from './peer-levels.ts'
 import {
   type AddressSource,
   HANDSHAKE_BYTES_MAX,
@@ -80,8 +79,6 @@ export interface PeerLinksOptions {
   pool: BufferPool
   /** A broker that is silent for this time counts as lost. */
   timeoutMs: number
-  /** Returns whether all brokers know PINGs and fragments. */
-  hasFlowControl: () => boolean
   /** Returns whether this broker must notice within the timeout that another one is silent. */
   isWatched: (nodeId: number) => boolean
   /** Called if an assertion fails while a frame is processed. This broker must not continue then. */
@@ -200,7 +197,7 @@ export class PeerLinks {
     if (nodeId === own.nodeId || this.#isClosed) return
     const known = this.#links.get(nodeId)
     known?.learn(source, { host, port })
-    if (known || (source !== 'settings' && !admitsUnlisted(own.levels()))) return
+    if (known) return
     const link = new PeerLink({
       ...this.#options,
       address: { host, port },
@@ -390,8 +387,7 @@ export class PeerLinks {
   #beat(link: PeerLink): void {
     const { clock, isWatched } = this.#options
     const peer = this.#peers.get(link.nodeId!)
-    // The first PING also starts the flow control of a link.
-    if (!peer?.isAlive || peer.isChecked || !link.load?.hasFlowControl || isWatched(peer.nodeId)) {
+    if (!peer?.isAlive || peer.isChecked || !link.isReady || isWatched(peer.nodeId)) {
       if (peer?.watchedSince === Infinity) peer.watchedSince = clock.mono()
       link.beat()
       return
@@ -414,7 +410,7 @@ export class PeerLinks {
     if (problem) this.#eventLog.unreachable(null, seed.address, problem.reason, problem.isRefusal)
     const only = nodeAt(seed)
     if (only !== undefined) this.learn(only, 'settings', seed.address)
-    for (const { nodeId, address } of seed.found.values()) if (address) this.learn(nodeId, 'itself', address)
+    for (const { nodeId, address } of seed.found.values()) this.learn(nodeId, 'itself', address)
     this.#events.seedAsked()
   }
 
@@ -491,13 +487,13 @@ export class PeerLinks {
         const ref = memory.refOf(bytes)
         if (peer) this.#take(peer, connection, fragments, openFrame(bytes), ref)
         else {
-          const nodeId = handshake.take(bytes)
-          if (nodeId !== undefined) {
+          const hello = handshake.take(bytes)
+          if (hello) {
             timer.cancel()
             this.#strangers.delete(connection)
             assembler.frameBytesMax = FRAME_BYTES_MAX
-            if (handshake.address) this.learn(nodeId, 'itself', handshake.address)
-            peer = this.#welcome(nodeId, connection, number)
+            this.learn(hello.nodeId, 'itself', hello.address)
+            peer = this.#welcome(hello.nodeId, connection, number)
           }
         }
         ref?.release()

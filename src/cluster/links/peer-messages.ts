@@ -58,60 +58,47 @@ export function namedGroup({ topicId, partition, incarnation }: Group): LogIdent
 
 const voters = { version: int32, members: arrayOf(string), learners: arrayOf(string) }
 
-/**
- * The levels in a greeting (`peer-levels`). The first builds had level 1, and did not send any. The tags are
- * the same in all greetings.
- */
-const levels = {
-  oldestLevel: int16.default(1).tagged(0),
-  newestLevel: int16.default(1).tagged(1),
-  clusterLevel: int16.default(0).tagged(2),
-}
-
-/** The folders of a broker; see `FolderClaim`. Earlier builds say nothing. */
-const folder = struct({ isNew: bool, clusterUuid: string.nullable(), metadataReplica: string })
-  .nullable()
-  .default(null)
+/** The folders of a broker; see `FolderClaim`. */
+const folder = struct({ isNew: bool, clusterUuid: string.nullable() })
 
 const address = { host: string, port: int32 }
-/** Where the sender accepts connections of other brokers. Earlier builds say nothing. */
-const ownAddress = struct(address).nullable().default(null).tagged(7)
 
-/** Whether the sender binds proofs to the session of TLS (`peer-proof`). Earlier builds do not. */
-const bindsProof = bool.default(false).tagged(8)
-
-export const Hello = define('Hello', {
-  ...levels,
-  /** Whether the broker can prove a secret. With a certificate, it may have none. */
-  hasSecret: bool.default(true).tagged(3),
-  /** Whether the broker takes over the cluster id of the other one; see `ClusterId`. */
-  isProvisional: bool.default(false).tagged(4),
-  folder: folder.tagged(5),
-  address: ownAddress,
-  bindsProof,
-  /** Version of the handshake. */
-  protocolVersion: int16,
-  clusterId: string,
+/** The fields with which both sides of a handshake describe themselves. */
+const greeting = {
   nodeId: int32,
   /** Random id of the process, so that a broker recognizes a connection to itself. */
   processId: uuid,
   nonce: uuid,
+  /** See `PeerLevels`. */
+  oldestLevel: int16,
+  newestLevel: int16,
+  clusterLevel: int16,
+  folder,
+  /** Where the sender accepts connections of other brokers. */
+  address: struct(address),
+  /** Whether the sender can bind proofs to the TLS session (`peer-proof`). It only explains a refusal. */
+  bindsProof: bool,
+}
+
+export const Hello = define('Hello', {
+  /** Version of the handshake. It must remain the first field. */
+  protocolVersion: int16,
+  clusterId: string,
+  ...greeting,
+  /** Whether the broker can prove a secret. With a certificate, it may have none. */
+  hasSecret: bool,
+  /** Whether the broker takes over the cluster id of the other one; see `ClusterId`. */
+  isProvisional: bool,
 })
 
 export const Welcome = define('Welcome', {
-  ...levels,
-  folder: folder.tagged(5),
-  /** Whether the connection is refused because the folders are from different clusters. */
-  findsForeign: bool.default(false).tagged(6),
-  address: ownAddress,
-  bindsProof,
   /** The reason why the connection is refused, or null. */
   refusal: string.nullable(),
   /** The cluster id on which both brokers agree. If there is none, that of the sender. */
   clusterId: string,
-  nodeId: int32,
-  processId: uuid,
-  nonce: uuid,
+  ...greeting,
+  /** Whether the connection is refused because the folders are from different clusters. */
+  findsForeign: bool,
   proof: bytes,
 })
 
@@ -130,27 +117,21 @@ export const CopyRequest = define('CopyRequest', { topicId: uuid, partition: int
 /** `endOffset` is −1 if the broker has no copy that can be read. */
 export const CopyResponse = define('CopyResponse', { term: int32, endOffset: int64 })
 
-/** The sender's wall clock, for `RetentionClock`. Earlier builds send none. */
-export const wallMs = int64.default(-1)
-
 export const Introduction = define('Introduction', {
   /** The name under which the broker votes on the metadata. */
   metadataReplica: string,
   /** The voters on the metadata, as far as the broker knows them; null if the cluster is not founded. */
   metadataVoters: struct(voters).nullable(),
   registration: bytes,
-  /** The feature level of the cluster, or that with which it begins. */
-  clusterLevel: int16.default(1).tagged(0),
   /** Repeats the greeting. A new broker introduces itself again when it has joined a cluster. */
-  clusterId: string.default('').tagged(1),
-  folder: folder.tagged(2),
+  clusterId: string,
+  folder,
   /** The last `Positions` that the sender has heard from the receiver. */
-  witnessed: arrayOf(positions).default([]).tagged(3),
+  witnessed: arrayOf(positions),
   /** The other nodes that the sender can reach. So a new broker finds the controller through any seed. */
-  members: arrayOf({ nodeId: int32, ...address })
-    .default([])
-    .tagged(4),
-  wallMs: wallMs.tagged(9),
+  members: arrayOf({ nodeId: int32, ...address }),
+  /** The sender's wall clock, for `RetentionClock`. */
+  wallMs: int64,
 })
 
 export const Leaders = define('Leaders', {
@@ -158,9 +139,9 @@ export const Leaders = define('Leaders', {
   isComplete: bool,
   /** `inSync` is empty if the sender no longer leads the group. */
   groups: arrayOf({ ...group, inSync: arrayOf(int32) }),
-  /** See `ClaimsVersion`. Earlier builds send neither. */
-  run: uint32.tagged(0),
-  number: int64.tagged(1),
+  /** See `ClaimsVersion`. */
+  run: uint32,
+  number: int64,
 })
 
 export const Disks = define('Disks', {
@@ -192,7 +173,7 @@ export const VotersReady = define('VotersReady', {
     partition: int32,
     /** Version of the voters that are ready for the next one. */
     votersVersion: int32,
-    /** Ids of the brokers whose replicas have caught up. Earlier builds name only the learners. */
+    /** Ids of the brokers whose replicas have caught up. */
     caughtUp: arrayOf(int32),
   }),
 })
@@ -245,8 +226,8 @@ export const ForwardedRequest = define('ForwardedRequest', {
   /** The body of the call, after the prefix of its method, if that has one. */
   frame: bytes,
   /** The receiver's clock, and the time in milliseconds from which on it refuses the request. */
-  clockId: int32.tagged(0),
-  deadline: int64.tagged(1),
+  clockId: int32,
+  deadline: int64,
   /**
    * The number of the method. It is 0, and so not written, for the methods from before there were numbers.
    */
@@ -263,10 +244,10 @@ export const ForwardedResponse = define('ForwardedResponse', {
   metadataEnd: int64,
   frame: bytes,
   /** The sender's monotonic clock, and what it shows in milliseconds. */
-  clockId: int32.tagged(0),
-  time: int64.tagged(1),
+  clockId: int32,
+  time: int64,
   /** Whether the request has missed its deadline, so that nothing was done. */
-  isExpired: bool.tagged(2),
+  isExpired: bool,
 })
 
 /** Changes of tier records that leaders propose to the controller; see `controller/tier-changes`. */

@@ -13,7 +13,7 @@ export interface ProofText {
   readonly clusterId: string
   readonly dialer: { readonly nodeId: number; readonly nonce: string }
   readonly acceptor: { readonly nodeId: number; readonly nonce: string }
-  /** The channel binding of the session. Undefined without TLS, and with an earlier build. */
+  /** The channel binding of the session. Undefined without TLS, and in a runtime that has none. */
   readonly binding: Buffer | undefined
 }
 

@@ -12,7 +12,6 @@ import { NodeClock } from '../../base/node/node-clock.ts'
 import { NodeNetwork } from '../../base/node/node-network.ts'
 import { NodeRandom } from '../../base/node/node-random.ts'
 import { decodeFrom } from '../../protocol/codec.ts'
-import { FeatureLevel } from '../metadata/feature-level.ts'
 import { ClusterId } from './cluster-id.ts'
 import { PeerAdmission } from './peer-admission.ts'
 import { encodeFrame, encodeMessage, FrameKind, openFrame } from './peer-frame.ts'
@@ -31,13 +30,12 @@ afterEach(async () => {
 
 /** How a broker proves who it is. */
 interface Side extends Pick<OwnIdentity, 'secret' | 'tls'> {
-  level?: number
-  /** Whether it knows no channel bindings, as an earlier build and Deno do. */
-  isEarlier?: boolean
+  /** Whether it knows no channel bindings, as Deno does. */
+  lacksBinding?: boolean
 }
 
-const seenBy = ({ isEarlier }: Side, connection: Connection) =>
-  isEarlier ? Object.assign(connection, { channelBinding: () => Buffer.alloc(0) }) : connection
+const seenBy = ({ lacksBinding }: Side, connection: Connection) =>
+  lacksBinding ? Object.assign(connection, { channelBinding: () => Buffer.alloc(0) }) : connection
 
 /** Returns how a broker with this certificate encrypts its links. It trusts our authority. */
 function tlsWith({ key, certificate }: IssuedCertificate, { isOptional = false } = {}): PeerTls {
@@ -61,18 +59,12 @@ function clusterTls(shown = foreign, options = {}): PeerTls {
 }
 
 const identityOf = (nodeId: number, side: Side): OwnIdentity => {
-  const levels = () => ({
-    oldestLevel: 1,
-    newestLevel: FeatureLevel.CERTIFICATES,
-    clusterLevel: side.level ?? 1,
-  })
-  const clusterId = new ClusterId('c')
-  const metadata = () => ({ id: `${nodeId}.disk`, voters: { version: 0, members: [], learners: [] } })
+  const levels = () => ({ oldestLevel: 20, newestLevel: 20, clusterLevel: 0 })
+  const clusterId = new ClusterId('c', { clusterUuid: 'u' })
   const admission = new PeerAdmission({
     clusterId,
     roots: ['/data'],
     brokers: () => 2,
-    metadata,
     onOutvoted() {},
   })
   return {
@@ -115,7 +107,6 @@ async function listen(side: Side, received: () => void): Promise<{ links: PeerLi
       logger: silentLogger,
       pool: new BufferPool(),
       timeoutMs: 5_000,
-      hasFlowControl: () => true,
       isWatched: () => true,
       hasController: () => true,
       isRegistered: () => true,
@@ -131,12 +122,7 @@ async function listen(side: Side, received: () => void): Promise<{ links: PeerLi
 
 type LinkEvents = Pick<PeerLinkOptions, 'onReady' | 'onUnreachable' | 'onMisfit'>
 
-function connect(
-  from: Side,
-  port: number,
-  events: LinkEvents & Partial<PeerLinkOptions>,
-  hasFlowControl = true,
-): void {
+function connect(from: Side, port: number, events: LinkEvents & Partial<PeerLinkOptions>): void {
   const link = new PeerLink({
     own: identityOf(1, from),
     address: { host: '127.0.0.1', port },
@@ -151,7 +137,6 @@ function connect(
     clock,
     random,
     timeoutMs: 5_000,
-    hasFlowControl: () => hasFlowControl,
     ...events,
   })
   opened.push(link)
@@ -246,7 +231,7 @@ test('with TLS, the beginning of a frame is a sign of life', async () => {
   const side = { secret: null, tls: tlsWith(ours) }
   const { links, port } = await listen(side, () => expect.unreachable())
   const { promise, resolve, reject } = Promise.withResolvers<PeerLink>()
-  connect(side, port, { onReady: resolve, onUnreachable: reject, onMisfit: reject }, false)
+  connect(side, port, { onReady: resolve, onUnreachable: reject, onMisfit: reject })
   const link = await promise
   const [header] = encodeFrame(FrameKind.LEADERS, () => {}, [Buffer.alloc(1_000_000)])
   link.send([header!, Buffer.alloc(500_000)])
@@ -282,42 +267,32 @@ const relay = (strips: boolean) => (port: number) =>
 
 const managed: Side = { secret: 's', tls: clusterTls() }
 const files: Side = { secret: 's', tls: tlsWith(ours) }
-const upgraded: Side = { ...files, level: FeatureLevel.CERTIFICATES }
 const RELAYED = 'it has another loggerhead.cluster.secret, or a proxy between the nodes ends TLS'
 
 test.each([
   ['the source cluster', managed, false, RELAYED],
   ['the source cluster', managed, true, UNBOUND_PROOF],
   ['files', files, false, RELAYED],
-  ['files at the level CERTIFICATES', upgraded, true, UNBOUND_PROOF],
-  ['files at an earlier level', files, true, 'connected'],
+  ['files', files, true, UNBOUND_PROOF],
 ])(
-  'a relay is refused, unless it can pass for an earlier build: %s (%#)',
+  'a relay is refused, even if it claims that it cannot bind proofs: %s (%#)',
   async (_, side, strips, result) => {
     expect(await dial(side, side)).toBe('connected')
     expect(await dial(side, side, 1, relay(strips))).toBe(result)
   },
 )
 
-test('an earlier build connects only to links with files, below the level CERTIFICATES', async () => {
-  const earlier = { ...files, isEarlier: true }
-  for (const [side, result] of [
-    [files, 'connected'],
-    [upgraded, UNBOUND_PROOF],
-    [{ secret: 's', tls: clusterTls(ours) }, UNBOUND_PROOF],
-  ] as const)
-    expect([await dial(earlier, side), await dial(side, earlier)]).toEqual([result, result])
+test('a runtime without channel bindings connects only to its like', async () => {
+  const unable = { ...files, lacksBinding: true }
+  expect(await dial(unable, unable)).toBe('connected')
+  for (const side of [files, { secret: 's', tls: clusterTls(ours) }])
+    expect([await dial(unable, side), await dial(side, unable)]).toEqual([UNBOUND_PROOF, UNBOUND_PROOF])
 })
 
 test('a runtime without channel bindings refuses links with the source cluster', async () => {
-  const unable = { ...managed, isEarlier: true }
+  const unable = { ...managed, lacksBinding: true }
   expect(await dial(unable, unable)).toBe('the connection was closed')
   expect(await dial(unable, managed)).toMatch(/^this runtime cannot bind/)
-})
-
-test('a new node that knows no level reaches a cluster that demands bound proofs', async () => {
-  expect(await dial({ ...files, level: 0 }, upgraded)).toBe('connected')
-  expect(await dial(upgraded, { ...files, level: 0 })).toBe('connected')
 })
 
 test('with the source cluster, only the secret counts, even while TLS is optional', async () => {

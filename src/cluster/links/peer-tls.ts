@@ -1,7 +1,5 @@
 /** How links between brokers are encrypted, and when certificates take the place of the cluster's secret. */
 import { type TlsClient, TlsError, type TlsServer } from '../../base/tls.ts'
-import { FeatureLevel } from '../metadata/feature-level.ts'
-import type { PeerLevels } from './peer-levels.ts'
 
 /** The certificates of the links. Both sides show one, unless the secret is what lets a broker in. */
 export interface PeerTls {
@@ -27,23 +25,16 @@ export function needsProof(
   return !isEncrypted || (own.secret !== null && own.tls?.isOptional === false)
 }
 
-export const UNBOUND_PROOF = 'its version of Loggerhead is too old to bind the proof of the secret to TLS'
+export const UNBOUND_PROOF = 'its runtime cannot bind the proof of the secret to TLS: use Node on all brokers'
 
 /**
- * Returns the channel binding that both proofs on a link cover. The other side can do without it only while
- * earlier builds may be in the cluster, and only if certificates are checked. Otherwise, a relay would claim
- * to be such a build.
+ * Returns the channel binding that both proofs on a link cover. It is empty in a runtime that has none, which
+ * is safe only if certificates are checked. The other side has no say, or a relay would turn it off.
  */
-export function bindingFor(
-  own: { tls: PeerTls | null; levels: () => PeerLevels },
-  binding: Buffer | undefined,
-  other: { bindsProof: boolean },
-): Buffer | undefined {
-  const isUnchecked = own.tls?.client.acceptsAnyCertificate
-  if (binding?.length === 0 && isUnchecked)
+export function bindingFor(tls: PeerTls | null, binding: Buffer | undefined): Buffer | undefined {
+  if (binding?.length === 0 && tls?.client.acceptsAnyCertificate)
     throw new Error('this runtime cannot bind the proof of the secret to TLS: use Node, or a key store')
-  const isDemanded = isUnchecked || own.levels().clusterLevel >= FeatureLevel.CERTIFICATES
-  return binding?.length && (other.bindsProof || isDemanded) ? binding : undefined
+  return binding?.length ? binding : undefined
 }
 
 /** Returns why a link has failed, with the remedy if this broker may have changed its links before others. */

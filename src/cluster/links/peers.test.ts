@@ -6,7 +6,6 @@ import { AssertionError } from '../../base/assert.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { KafkaError } from '../../protocol/errors.ts'
-import { FeatureLevel, NEWEST_LEVEL } from '../metadata/feature-level.ts'
 import { openFrame } from './peer-frame.ts'
 import { findMethod, PeerMethod } from './peer-methods.ts'
 import { Peers } from './peers.ts'
@@ -22,7 +21,6 @@ function connect() {
   const replayed: number[] = []
   const [one, two] = [1, 2].map(nodeId => {
     const metadata = {
-      requireLevel: () => {},
       controllerId: () => 2,
       replayedEnd: () => 7,
       whenReplayed: async (end: number) => void replayed.push(end),
@@ -38,50 +36,9 @@ function connect() {
 }
 
 describe('the table', () => {
-  test.each(METHODS)('tells %s from all other methods, and names a level that exists', (_, method) => {
+  test.each(METHODS)('tells %s from all other methods', (_, method) => {
     const frame = Buffer.concat([method.prefix ?? Buffer.alloc(0), BODY])
     expect(findMethod(method.channel, method.number, frame)).toBe(method)
-    expect(method.level).toBeLessThanOrEqual(NEWEST_LEVEL)
-    expect(method.level >= FeatureLevel.NUMBERED_CALLS).toBe(method.number > 0)
-  })
-
-  // Each request and response is from the last build without the table. The frames begin with their kind.
-  test.each([
-    [
-      'FORWARD',
-      'Cj7h6zMGYWxpY2UEOjoxAAAAAgJBA2hpAgAEH294awEIAAAAAAAAALQ=',
-      'Cz7h6zMAAAAAAAAAAAAHA2hpAQAEH294aw==',
-    ],
-    [
-      'CHANGE_KV_ACCESS',
-      'Cj7h6zMBAQAAAAABBf//aGkCAAQfb3hrAQgAAAAAAAAAtA==',
-      'Cz7h6zMAAAAAAAAAAAAHA2hpAQAEH294aw==',
-    ],
-    [
-      'CALL_KV_LEADER',
-      'DUNZ5L0BAQAAAAABA2hpAgAEf+6K/AEIAAAAAAAAALQ=',
-      'DkNZ5L0AAP//////////A2hpAQAEf+6K/A==',
-    ],
-    ['SERVE_BROKER', 'EgP94L4BAQAAAAABA2hpAgAEIGPgwQEIAAAAAAAAALQ=', 'EwP94L4AAAAAAAAAAAAHA2hpAQAEIGPgwQ=='],
-    [
-      'FIND_TRANSACTIONS',
-      'EgP94L4BAQAAAAABBf/+aGkCAAQgY+DBAQgAAAAAAAAAtA==',
-      'EwP94L4AAP//////////A2hpAQAEIGPgwQ==',
-    ],
-    [
-      'PAUSE_APPENDS',
-      'EgP94L4BAQAAAAABBf/waGkCAAQgY+DBAQgAAAAAAAAAtA==',
-      'EwP94L4AAP//////////A2hpAQAEIGPgwQ==',
-    ],
-    ['FETCH_PATCH', 'FXThf9sBAQAAAAABA2hpAgAEZWL+JQEIAAAAAAAAALQ=', 'FnThf9sAAP//////////A2hpAQAEZWL+JQ=='],
-    ['DESCRIBE_COPY', 'Gxzsz3wBAQAAAAABA2hpAgAEE3W6ZAEIAAAAAAAAALQ=', 'HBzsz3wAAP//////////A2hpAQAEE3W6ZA=='],
-  ] as const)('sends %s in the bytes that older builds know', async (name, request, response) => {
-    const { one, two, frames } = connect()
-    const method: PeerMethod = PeerMethod[name]
-    two.handle(method, ({ body }) => body)
-    const client: [typeof ALICE] | [] = method.forClient ? [ALICE] : []
-    expect(await one.call(2, method, BODY, 1_000, ...client)).toEqual(BODY)
-    expect(frames.slice(-2).map(frame => frame.toString('base64', 12))).toEqual([request, response])
   })
 })
 
@@ -128,9 +85,9 @@ test('a call to the controller waits for the metadata that the controller had af
   expect(replayed).toEqual([7])
 })
 
-test('a broker alone calls itself at any feature level, and reaches no other', async () => {
+test('a broker alone calls itself, and reaches no other', async () => {
   const disk = new MemoryDisk({ folders: ['/a', '/b'] })
-  const { peers, nodeId } = (await openOneNode(disk, { levels: { oldest: 1, newest: 1 } })).cluster
+  const { peers, nodeId } = (await openOneNode(disk)).cluster
   peers.handle(PeerMethod.FETCH_PATCH, ({ body }) => body)
   expect(await peers.call(nodeId, PeerMethod.FETCH_PATCH, BODY, 1_000)).toBe(BODY)
   await expect(peers.call(nodeId + 1, PeerMethod.FETCH_PATCH, BODY, 1_000)).rejects.toThrow(
@@ -141,14 +98,6 @@ test('a broker alone calls itself at any feature level, and reaches no other', a
 describe('in a cluster', () => {
   const peersOf = (cluster: SimulatedCluster, nodeId: number) =>
     cluster.brokers.get(nodeId)!.context.cluster.peers
-
-  test('a call below the level of its method is refused with the remedy', () => {
-    const story = async (cluster: SimulatedCluster) => {
-      const call = peersOf(cluster, 1).call(2, PeerMethod.CALL_LEADER, BODY, 1_000)
-      await expect(call).rejects.toThrow(/needs feature level 9.*loggerhead cluster upgrade/)
-    }
-    return SimulatedCluster.play(story, {}, 1, { oldest: 1, newest: FeatureLevel.NUMBERED_CALLS - 1 })
-  })
 
   test('an unknown method gets an error, and the link stays', () =>
     SimulatedCluster.play(async cluster => {

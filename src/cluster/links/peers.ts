@@ -5,7 +5,6 @@
  *
  * Invariants:
  * - A method has at most one handler on a broker.
- * - No request leaves below the feature level of its method.
  * - A call is served at most once. When it rejects, its handler has begun, or it never will (`forwarding`).
  * - A request that cannot be served gets an error. It never ends the link.
  */
@@ -48,8 +47,6 @@ type ClientArgument<ForClient extends boolean> = ForClient extends true ? [clien
 
 /** The part of the cluster's metadata that calls need. */
 export interface PeerMetadata {
-  /** Throws UNSUPPORTED_VERSION, with the remedy, if the cluster's feature level is lower. */
-  requireLevel(level: number): void
   /** Returns the id of the controller, or −1 if none is known. */
   controllerId(): number
   /** Returns how far this broker has replayed the metadata log. */
@@ -99,7 +96,6 @@ export class Peers {
    * Rejects with the error of the handler, or with:
    * - REQUEST_TIMED_OUT if there is no answer. The request may have been carried out.
    * - NOT_CONTROLLER if that broker is starting, and has no handler yet. Nothing was done.
-   * - UNSUPPORTED_VERSION if the cluster's feature level is too low. A broker alone needs no level.
    *
    * @example
    * await peers.call(2, PeerMethod.CALL_LEADER, body, 5_000)
@@ -160,8 +156,6 @@ export class Peers {
     client = NO_CLIENT,
   ): Promise<ForwardedResponse> {
     const forwarding = this.#byKind.get(method.channel.request)
-    // Also for a call to this broker, so that a feature does not depend on who leads.
-    if (forwarding) this.#metadata.requireLevel(method.level)
     if (nodeId === this.#nodeId) return this.#serve(method, nodeId, body, client)
     if (!forwarding) throw new KafkaError('REQUEST_TIMED_OUT', `node ${nodeId} cannot be reached`)
     const frame = method.prefix ? Buffer.concat([method.prefix, body]) : body

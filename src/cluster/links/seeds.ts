@@ -31,8 +31,8 @@ export interface Seed {
 
 interface Found {
   readonly nodeId: number
-  /** The address that the broker names itself. Null for earlier builds. */
-  readonly address: Address | null
+  /** The address that the broker names itself. */
+  readonly address: Address
 }
 
 interface Problem {

@@ -7,14 +7,14 @@ import type { Voters } from '../raft/voters.ts'
 import { decideBootstrap, firstLevelOf, type Member } from './bootstrap.ts'
 
 const derived = { clusterId: 'derived' }
-const fresh = (nodeId: number, newestLevel = 3): [number, Member] => [
+const fresh = (nodeId: number, newestLevel = 21): [number, Member] => [
   nodeId,
-  { replica: `${nodeId}.disk`, voters: null, newestLevel, clusterLevel: 1, cluster: derived },
+  { replica: `${nodeId}.disk`, voters: null, newestLevel, cluster: derived },
 ]
 const own = {
   nodeId: 1,
   replica: '1.disk',
-  newestLevel: 3,
+  newestLevel: 21,
   cluster: { ...derived, clusterUuid: 'drawn' },
   founders: [1, 2, 3],
 }
@@ -22,8 +22,8 @@ const own = {
 test('the first node founds the cluster as soon as it has heard of all others', () => {
   expect(decideBootstrap(own, new Map([fresh(2)]), ['node 3'])).toMatchObject({ type: 'wait' })
   const others = new Map([fresh(3), fresh(2)])
-  const voters = { version: 2, members: ['1.disk', '2.disk', '3.disk'], learners: [] }
-  expect(decideBootstrap(own, others, [])).toEqual({ type: 'join', cluster: derived, voters })
+  const voters = { version: 20, members: ['1.disk', '2.disk', '3.disk'], learners: [] }
+  expect(decideBootstrap(own, others, [])).toEqual({ type: 'join', cluster: own.cluster, voters })
   const second = { ...own, nodeId: 2, replica: '2.disk' }
   expect(decideBootstrap(second, new Map([fresh(1), fresh(3)]), [])).toMatchObject({ type: 'wait' })
 })
@@ -35,10 +35,10 @@ test('a node that joins neither founds a cluster nor becomes one of its first vo
 })
 
 test('a new cluster begins with the newest feature level that all nodes support', () => {
-  const founded = decideBootstrap(own, new Map([fresh(2, 2), fresh(3)]), [])
+  const founded = decideBootstrap(own, new Map([fresh(2, 20), fresh(3)]), [])
   const { voters } = founded as { voters: Voters }
-  expect(firstLevelOf(voters)).toBe(2)
-  const founder = { replica: '1.disk', voters, newestLevel: 3, clusterLevel: 2, cluster: derived }
+  expect([voters.version, firstLevelOf(voters)]).toEqual([19, 20]) // the version is stored
+  const founder = { replica: '1.disk', voters, newestLevel: 21, cluster: own.cluster }
   const third = { ...own, nodeId: 3, replica: '3.disk' }
   expect(decideBootstrap(third, new Map([[1, founder]]), [])).toEqual(founded)
 })

@@ -24,7 +24,7 @@
 import type { ClusterIdentity } from '../../base/cluster-identity.ts'
 import type { PeerLinksOptions } from '../links/peer-links.ts'
 import { nodeAt, type Seed } from '../links/seeds.ts'
-import { FeatureLevel } from '../metadata/feature-level.ts'
+import { IMPLICIT_LEVEL } from '../metadata/feature-level.ts'
 import type { ReplicaId, Voters } from '../raft/voters.ts'
 
 /** How a broker takes part in the metadata quorum. */
@@ -38,8 +38,6 @@ export interface Member {
   readonly voters: Voters | null
   /** The newest feature level that its build supports. */
   readonly newestLevel: number
-  /** The feature level of the cluster, if the broker knows its voters. */
-  readonly clusterLevel: number
   readonly cluster: ClusterIdentity
 }
 
@@ -73,12 +71,8 @@ export function decideBootstrap(
     const isNamed = voters && [...voters.members, ...voters.learners].includes(own.replica)
     if (isNamed) return { type: 'join', cluster, voters }
   }
-  const founded = [...others.values()].find(({ voters }) => voters !== null && voters.members.length > 0)
-  if (founded && founded.clusterLevel < FeatureLevel.VOTER_CHANGES) {
-    const reason = `the cluster can add this node only from feature level ${FeatureLevel.VOTER_CHANGES} on: run loggerhead cluster upgrade`
-    return { type: 'wait', reason }
-  }
-  if (founded) return { type: 'wait', reason: 'waiting to be added to the cluster' }
+  if ([...others.values()].some(({ voters }) => voters !== null && voters.members.length > 0))
+    return { type: 'wait', reason: 'waiting to be added to the cluster' }
   if (own.hasLostMetadata || [...others.values()].some(({ voters }) => voters !== null))
     return { type: 'wait', reason: 'waiting for a node that has the metadata of the cluster' }
   if (missing.length > 0) return { type: 'wait', reason: `waiting for ${missing.join(' and ')}` }
@@ -90,9 +84,8 @@ export function decideBootstrap(
   const all = own.founders.toSorted((a, b) => a - b).map(id => (id === own.nodeId ? own : others.get(id)!))
   const members = all.map(({ replica }) => replica)
   const clusterLevel = Math.min(...all.map(({ newestLevel }) => newestLevel))
-  const cluster =
-    clusterLevel < FeatureLevel.CLUSTER_UUID ? { clusterId: own.cluster.clusterId } : own.cluster
-  return { type: 'join', cluster, voters: { version: versionOf(clusterLevel), members, learners: [] } }
+  const voters = { version: versionOf(clusterLevel), members, learners: [] }
+  return { type: 'join', cluster: own.cluster, voters }
 }
 
 /**
@@ -113,10 +106,10 @@ export function foundersOf(servers: PeerLinksOptions['servers'], seeds: readonly
  * stored with the voters, and is known even if all brokers end before the metadata has its first record.
  */
 function versionOf(firstLevel: number): number {
-  return firstLevel - FeatureLevel.FIRST
+  return firstLevel - IMPLICIT_LEVEL
 }
 
 /** Returns the feature level with which a cluster begins. It counts until the metadata has records. */
 export function firstLevelOf({ version, members }: Voters): number {
-  return members.length === 0 ? FeatureLevel.FIRST : FeatureLevel.FIRST + version
+  return members.length === 0 ? IMPLICIT_LEVEL : IMPLICIT_LEVEL + version
 }

@@ -17,12 +17,10 @@ import type { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { ElectLeaders } from '../../protocol/messages/elect-leaders.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { requireIdentity } from '../../storage/directory/data-folder.ts'
-import { OWN_LEVELS } from '../metadata/feature-level.ts'
 import { followRecovery, type RecoveryPoint, recoverQuorum } from './recover-quorum.ts'
 
 const NODES = [1, 2, 3]
 const FIXED_ID = { 'loggerhead.cluster.id': 'fixed' }
-const LEVEL_5 = { oldest: 1, newest: 5 }
 const alone = (nodeId: number) => ({
   'controller.quorum.voters': '',
   'controller.listener.names': '',
@@ -128,13 +126,10 @@ class Site extends SimulatedCluster {
 
 describe('a folder of another cluster with the same settings', () => {
   /** Makes a cluster with topic x, and then one with topic y. Returns the disks of the first. */
-  async function twoClusters(site: Site, firstLevels = OWN_LEVELS, secondLevels = OWN_LEVELS) {
-    site.levels = firstLevels
+  async function twoClusters(site: Site) {
     await site.found('x')
     const disks = await site.putAside()
-    site.levels = secondLevels
     await site.found('y')
-    site.levels = OWN_LEVELS
     return disks
   }
 
@@ -158,20 +153,6 @@ describe('a folder of another cluster with the same settings', () => {
         expect(site.topicsOf(3)).toEqual(['y'])
         expect(await site.valuesOf(3, 'y', 2)).toEqual(['y', 'later'])
       }, settings),
-  )
-
-  test.each([
-    ['the folder', LEVEL_5, OWN_LEVELS],
-    ['the cluster', OWN_LEVELS, LEVEL_5],
-  ])('is refused if %s is too old to have a UUID, and stops nobody', (_, first, second) =>
-    Site.tell(async site => {
-      const [, , foreign] = await twoClusters(site, first, second)
-      await site.stop([3])
-      site.host(3).disk = foreign!
-      const failed = Promise.race([1, 2].map(id => site.brokers.get(id)!.failed))
-      expect(await site.refusalOf(3)).toContain('(no UUID)')
-      expect(await Promise.race([failed, site.pause(1_000)])).toBeUndefined()
-    }),
   )
 
   test('stays foreign if somebody pastes the right UUID into meta.properties', () =>
@@ -239,26 +220,23 @@ describe('a folder of another cluster with the same settings', () => {
       }),
   )
 
-  test.each(Object.entries({ 'a UUID': OWN_LEVELS, 'no UUID': LEVEL_5 }))(
-    'with %s is refused as the second entry of log.dirs, and no file changes',
-    (_, levels) =>
-      Site.tell(
-        async site => {
-          const [, , foreign] = await twoClusters(site, levels)
-          await site.stop([3])
-          site.end(3, host => host.loseFolder('/b'))
-          await copyFolder(foreign!, '/b', site.host(3).disk, '/b')
-          const before = await contentsOf(site.host(3).disk, '/b')
-          expect(await site.refusalOf(3)).toMatch(/\/data belongs to .*UUID.*, and \/b to .*UUID/)
-          expect(await contentsOf(site.host(3).disk, '/b')).toEqual(before)
+  test('is refused as the second entry of log.dirs, and no file changes', () =>
+    Site.tell(
+      async site => {
+        const [, , foreign] = await twoClusters(site)
+        await site.stop([3])
+        site.end(3, host => host.loseFolder('/b'))
+        await copyFolder(foreign!, '/b', site.host(3).disk, '/b')
+        const before = await contentsOf(site.host(3).disk, '/b')
+        expect(await site.refusalOf(3)).toMatch(/\/data belongs to .*UUID.*, and \/b to .*UUID/)
+        expect(await contentsOf(site.host(3).disk, '/b')).toEqual(before)
 
-          site.end(3, host => host.loseFolder('/b'))
-          await site.start(3)
-          expect(await site.valuesOf(3, 'y', 1)).toEqual(['y'])
-        },
-        { 'log.dirs': '/data,/b' },
-      ),
-  )
+        site.end(3, host => host.loseFolder('/b'))
+        await site.start(3)
+        expect(await site.valuesOf(3, 'y', 1)).toEqual(['y'])
+      },
+      { 'log.dirs': '/data,/b' },
+    ))
 })
 
 describe('the folder of node 2', () => {
@@ -336,25 +314,20 @@ describe('after a forced recovery', () => {
       timeoutMs: 5_000,
     })
 
-  test.each(Object.entries({ 'a UUID': OWN_LEVELS, 'no UUID': LEVEL_5 }))(
-    'of a cluster with %s, an old node is refused and keeps its records',
-    (_, levels) =>
-      Site.tell(async site => {
-        site.levels = levels
-        await site.found('x')
-        site.levels = OWN_LEVELS
-        await site.stop([1])
-        await site.append('x', 'only in the old history')
-        await site.putAside([2])
-        await site.stop([3])
-        await site.recover(1)
-        await site.startAll([1, 2])
-        await force(site)
-        await site.append('x', 'new history')
-        expect(await site.refusalOf(3)).toContain('nodes 1 and 2 belong to')
-        expect(await site.valuesOf(1, 'x', 2)).toEqual(['x', 'new history'])
-      }),
-  )
+  test('an old node is refused and keeps its records', () =>
+    Site.tell(async site => {
+      await site.found('x')
+      await site.stop([1])
+      await site.append('x', 'only in the old history')
+      await site.putAside([2])
+      await site.stop([3])
+      await site.recover(1)
+      await site.startAll([1, 2])
+      await force(site)
+      await site.append('x', 'new history')
+      expect(await site.refusalOf(3)).toContain('nodes 1 and 2 belong to')
+      expect(await site.valuesOf(1, 'x', 2)).toEqual(['x', 'new history'])
+    }))
 
   test('an old majority neither joins nor stops the recovered node, which starts again without it', () =>
     Site.tell(async site => {
@@ -409,34 +382,6 @@ describe('after a forced recovery', () => {
       )
     }))
 })
-
-test('a cluster of level 5 gets a UUID in its upgrade, and so does a node that was down', () =>
-  Site.tell(
-    async site => {
-      site.levels = LEVEL_5
-      await site.found('x')
-      const [, , foreign] = await site.putAside()
-      await site.found('y')
-      site.levels = OWN_LEVELS
-      for (const id of NODES) {
-        await site.stop([id])
-        await site.start(id)
-      }
-      expect(await site.uuids()).toEqual([undefined, undefined, undefined])
-      await site.stop([2])
-      await site.until(() => site.node(1).isController || site.node(3).isController)
-      await site.node(site.node(1).isController ? 1 : 3).admin.raiseLevel(6, false)
-      await site.start(2)
-      const uuid = await site.uuidOf(1)
-      expect(uuid).toBeDefined()
-      expect([...(await site.uuids()), await site.uuidOf(2, '/b')]).toEqual([uuid, uuid, uuid, uuid])
-
-      await site.stop([3])
-      site.host(3).disk = foreign!
-      expect(await site.refusalOf(3)).toContain('(no UUID)')
-    },
-    { 'log.dirs': '/data,/b' },
-  ))
 
 describe('a founding', () => {
   const step = byEffort({ quick: 23, ci: SLICE_STEP, long: 1 })

@@ -1,32 +1,24 @@
 /**
  * Gives a UUID to the clusters that `bootstrap` does not begin.
  *
- * - A single broker draws one by itself. It draws another one when it becomes the first node of a cluster, so
- *   that an earlier copy of its folder is foreign to this cluster.
- * - A cluster that began below feature level 6 must agree on one. So the record that raises the level comes
- *   with a record of the UUID, and each broker that has none copies it to its folders.
- *
- * A forced recovery draws a new UUID too (`recover-quorum`). The record is outdated then, but no broker needs
- * it any more: a new one stores the UUID before it gets any record.
+ * A single broker draws one by itself. It draws another one when it becomes the first node of a cluster, so
+ * that an earlier copy of its folder is foreign to this cluster. A forced recovery draws a new UUID too
+ * (`recover-quorum`).
  */
 import type { ClusterIdentity } from '../../base/cluster-identity.ts'
-import type { Logger } from '../../base/logger.ts'
 import type { Random } from '../../base/random.ts'
 import { ZERO_UUID } from '../../protocol/schema.ts'
 import { newUuid } from '../../protocol/uuid.ts'
 import { DataFolderError } from '../../storage/directory/data-folder.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { ClusterId } from '../links/cluster-id.ts'
-import { FeatureLevel } from '../metadata/feature-level.ts'
 import type { Metadata } from '../metadata/metadata.ts'
-import type { MetadataChange } from '../metadata/metadata-records.ts'
 
 export interface ClusterUuidOptions {
   clusterId: ClusterId
   metadata: Metadata
   directories: readonly LogDirectory[]
   random: Random
-  logger: Logger
   controller: { readonly nodeId: number }
   /** Undefined if the broker is alone. */
   quorum?: object | undefined
@@ -44,9 +36,9 @@ export function newClusterUuid(random: Random): string {
 export async function prepareIdentity(options: ClusterUuidOptions, isGrowing: boolean): Promise<void> {
   const { clusterId, metadata, random, quorum } = options
   if (quorum) requireOwnFolders(options)
+  // A cluster that got its UUID in an upgrade may have stopped before it copied the record to this folder.
   const known = clusterId.uuid ?? metadata.clusterUuid
   const draws = quorum ? isGrowing : known === undefined
-  // Earlier builds made a provisional cluster id final only after the first records.
   if (draws || metadata.place !== undefined)
     await clusterId.adopt({ clusterId: clusterId.value, clusterUuid: draws ? newClusterUuid(random) : known })
 }
@@ -58,27 +50,6 @@ export async function storeIdentity(
 ): Promise<void> {
   await clusterId.adopt(identity)
   await Promise.all(directories.map(directory => directory.checkpoint()))
-}
-
-/** Returns the record of the UUID if the cluster needs one to reach `level`. `known` is the UUID so far. */
-export function uuidChanges(
-  { metadata, clusterId, random }: ClusterUuidOptions,
-  level: number,
-  known = clusterId.uuid,
-): MetadataChange[] {
-  const isDue = metadata.featureLevel < FeatureLevel.CLUSTER_UUID && level >= FeatureLevel.CLUSTER_UUID
-  return isDue ? [{ type: 'clusterUuid', uuid: known ?? newClusterUuid(random) }] : []
-}
-
-/** Stores the UUID of the metadata if this broker has none. If that fails, the next start tries again. */
-export async function followUuid(options: ClusterUuidOptions): Promise<void> {
-  const { clusterId, metadata, logger } = options
-  const { clusterUuid } = metadata
-  if (clusterUuid === undefined || clusterId.uuid !== undefined) return
-  await storeIdentity(options, { clusterId: clusterId.value, clusterUuid }).catch(error => {
-    const text = `the UUID of the cluster could not be stored; the next start tries again: ${error}`
-    logger.warn({ event: 'identity-not-stored', error: String(error) }, text)
-  })
 }
 
 /**

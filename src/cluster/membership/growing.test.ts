@@ -11,57 +11,49 @@ import { AlterPartitionReassignments } from '../../protocol/messages/alter-parti
 import { ElectLeaders } from '../../protocol/messages/elect-leaders.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { requireIdentity } from '../../storage/directory/data-folder.ts'
-import { OWN_LEVELS } from '../metadata/feature-level.ts'
 import { isReassigning, nodesOf } from '../metadata/metadata.ts'
 import { recoverQuorum } from './recover-quorum.ts'
 
-const versions = { 'this version': OWN_LEVELS, 'an older version': { oldest: 1, newest: 1 } }
-
-test.each(Object.entries(versions))(
-  'two brokers join a single one with the data of %s, and get replicas',
-  async (_, levels) => {
-    const cluster = new SimulatedCluster(1)
-    cluster.levels = levels
-    const grow = async () => {
-      const alone = await cluster.start(1, {
-        'controller.quorum.voters': '',
-        'controller.listener.names': '',
-        listeners: 'PLAINTEXT://broker-1:9092',
-      })
-      await cluster.createTopic('t', [[1]])
-      await cluster.brokers.get(1)!.context.topicCreation.createOnUse('__kv', { replicationFactor: 1 })
-      const { partitions } = alone.context.cluster
-      const append = async (value: string, on = partitions) => {
-        const answer = await on.find('t', 0)!.append(buildBatch([{ key: null, value, timestamp: 1 }]), null)
-        await answer.done
-      }
-      for (let i = 0; i < 20; i++) await append(`${i}`)
-      await alone.close()
-
-      cluster.levels = OWN_LEVELS
-      await Promise.all([1, 2, 3].map(id => cluster.start(id)))
-      const { cluster: first } = cluster.brokers.get(1)!.context
-      await cluster.until(() => first.metadata.quorum?.voters.length === 3)
-      await cluster.until(() => first.metadata.quorum?.wanted.length === 0)
-      await append('after', first.partitions)
-      // All brokers need the key-value store. So its topic moves by itself.
-      await cluster.until(() => first.metadata.findTopic('__kv')!.partitions[0]!.voters.length === 3)
-      const topics = [{ name: 't', partitions: [{ partitionIndex: 0, replicas: [1, 2, 3] }] }]
-      await cluster.ask(2, AlterPartitionReassignments, { topics, timeoutMs: 1_000 })
-      const on = (id: number) => cluster.brokers.get(id)!.context.cluster.partitions.find('t', 0)
-      for (const id of [1, 2, 3]) {
-        await cluster.until(() => on(id)?.log.committedEnd === 21)
-        expect(await entriesOf(on(id)!)).toHaveLength(21)
-      }
-      await cluster.until(() => !isReassigning(first.metadata.findTopic('t')!.partitions[0]!))
-
-      cluster.hosts.get(1)!.kill()
-      await cluster.until(() => [2, 3].includes(cluster.leadersOf('t', 2)[0]!))
-      await cluster.until(() => [2, 3].includes(cluster.brokers.get(2)!.context.cluster.controllerId))
+test('two brokers join a single one with its data, and get replicas', async () => {
+  const cluster = new SimulatedCluster(1)
+  const grow = async () => {
+    const alone = await cluster.start(1, {
+      'controller.quorum.voters': '',
+      'controller.listener.names': '',
+      listeners: 'PLAINTEXT://broker-1:9092',
+    })
+    await cluster.createTopic('t', [[1]])
+    await cluster.brokers.get(1)!.context.topicCreation.createOnUse('__kv', { replicationFactor: 1 })
+    const { partitions } = alone.context.cluster
+    const append = async (value: string, on = partitions) => {
+      const answer = await on.find('t', 0)!.append(buildBatch([{ key: null, value, timestamp: 1 }]), null)
+      await answer.done
     }
-    await cluster.simulation.schedule.finish(grow(), 3_600_000)
-  },
-)
+    for (let i = 0; i < 20; i++) await append(`${i}`)
+    await alone.close()
+
+    await Promise.all([1, 2, 3].map(id => cluster.start(id)))
+    const { cluster: first } = cluster.brokers.get(1)!.context
+    await cluster.until(() => first.metadata.quorum?.voters.length === 3)
+    await cluster.until(() => first.metadata.quorum?.wanted.length === 0)
+    await append('after', first.partitions)
+    // All brokers need the key-value store. So its topic moves by itself.
+    await cluster.until(() => first.metadata.findTopic('__kv')!.partitions[0]!.voters.length === 3)
+    const topics = [{ name: 't', partitions: [{ partitionIndex: 0, replicas: [1, 2, 3] }] }]
+    await cluster.ask(2, AlterPartitionReassignments, { topics, timeoutMs: 1_000 })
+    const on = (id: number) => cluster.brokers.get(id)!.context.cluster.partitions.find('t', 0)
+    for (const id of [1, 2, 3]) {
+      await cluster.until(() => on(id)?.log.committedEnd === 21)
+      expect(await entriesOf(on(id)!)).toHaveLength(21)
+    }
+    await cluster.until(() => !isReassigning(first.metadata.findTopic('t')!.partitions[0]!))
+
+    cluster.hosts.get(1)!.kill()
+    await cluster.until(() => [2, 3].includes(cluster.leadersOf('t', 2)[0]!))
+    await cluster.until(() => [2, 3].includes(cluster.brokers.get(2)!.context.cluster.controllerId))
+  }
+  await cluster.simulation.schedule.finish(grow(), 3_600_000)
+})
 
 test('a broker with an empty disk joins, although the settings have changed since the cluster began', async () => {
   const cluster = new SimulatedCluster(1)

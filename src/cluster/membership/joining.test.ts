@@ -15,7 +15,6 @@ import { DescribeCluster } from '../../protocol/messages/describe-cluster.ts'
 import { Metadata } from '../../protocol/messages/metadata.ts'
 import { RemoveRaftVoter } from '../../protocol/messages/remove-raft-voter.ts'
 import { requireIdentity } from '../../storage/directory/data-folder.ts'
-import { FeatureLevel, OWN_LEVELS } from '../metadata/feature-level.ts'
 import { DRAINED_BROKERS, isReassigning } from '../metadata/metadata.ts'
 import type { PartitionImage } from '../metadata/metadata-records.ts'
 import { recoverQuorum } from './recover-quorum.ts'
@@ -260,34 +259,6 @@ test('founders that have all lost their disks wait for an observer, from which t
     await Promise.all([join(cluster, [4]), ...founders])
     expect(nodeOf(cluster, 1).metadata.findTopic('t')).toBeDefined()
   }))
-
-test('nine voters of an older cluster become five when its level is raised, and only then can others join', async () => {
-  const cluster = new SimulatedCluster(1, {}, 9)
-  cluster.levels = { oldest: 1, newest: FeatureLevel.OBSERVERS - 1 }
-  const story = async () => {
-    await Promise.all(cluster.nodes.map(id => cluster.start(id)))
-    await put(cluster, 9, 'old')
-    cluster.levels = OWN_LEVELS
-    for (const id of cluster.nodes) {
-      await cluster.brokers.get(id)!.close()
-      await (await cluster.start(id)).readiness.whenReady
-    }
-    const { logger, lines } = listeningLogger()
-    cluster.logger = logger
-    const joining = join(cluster, [10])
-    await cluster.until(() =>
-      lines.some(line => /broker-1:9093 cannot be reached: .*loggerhead cluster upgrade/.test(line)),
-    )
-    await nodeOf(cluster, nodeOf(cluster, 1).controllerId).admin.raiseLevel(FeatureLevel.OBSERVERS, false)
-    await joining
-    const isSettled = (image?: PartitionImage) => image?.voters.length === 5 && image.observers.length === 5
-    await cluster.until(
-      () => isSettled(nodeOf(cluster, 10).metadata.quorum) && isSettled(storeOf(cluster, 10)),
-    )
-    expect(await get(cluster, 10)).toBe('old')
-  }
-  await cluster.simulation.schedule.finish(story(), 3_600_000)
-})
 
 test("Kafka's tools add and remove voters, the controller included", () =>
   SimulatedCluster.play(async cluster => {

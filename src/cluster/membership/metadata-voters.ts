@@ -7,19 +7,12 @@
  * are those of `reassignment`. The voters are themselves a record of the metadata log, and change when that
  * is committed.
  *
- * Below feature level 10, every broker votes. Below level 2, voters do not change. When others join a single
- * broker, the level is raised to 2, because there is no other broker for which the user might want to wait.
- * Otherwise the user raises it.
- *
  * Only the controller does this. It judges nodes by its own links, and never by gossip.
  */
 import type { Clock, Timer } from '../../base/clock.ts'
-import type { Logger } from '../../base/logger.ts'
 import type { Placement } from '../controller/controller.ts'
-import { raiseLevel } from '../controller/level-change.ts'
 import { type Candidate, chooseVoters, followMembers, followVoters } from '../controller/observers.ts'
-import { mustTransferLeadership, nextStep } from '../controller/reassignment.ts'
-import { FeatureLevel, levelsOf } from '../metadata/feature-level.ts'
+import { mustTransferLeadership, nextStep, replaceLost } from '../controller/reassignment.ts'
 import {
   drainedOf,
   goalOf,
@@ -58,7 +51,6 @@ export interface MetadataVotersOptions {
   balance: () => { readonly rebuildMs: number }
   placement: () => Placement
   clock: Clock
-  logger: Logger
   /** Appends a change to the metadata log. Rejects if this broker is not the controller. */
   change: (decide: () => readonly MetadataChange[]) => Promise<void>
 }
@@ -108,8 +100,7 @@ export class MetadataVoters {
 
   /** The ids of the nodes that the next check will choose. A new cluster may have more founders than that. */
   get planned(): readonly number[] {
-    const { image } = this
-    return goalOf(this.#options.metadata.featureLevel >= FeatureLevel.OBSERVERS ? this.#plan(image) : image)
+    return goalOf(this.#plan(this.image))
   }
 
   /** Takes over the voters from the metadata. */
@@ -176,60 +167,30 @@ export class MetadataVoters {
   /** Returns the next changes of the metadata, if there are any at the moment. */
   #changes(): readonly MetadataChange[] {
     const { metadata, everywhereTopics } = this.#options
-    // The level of a new cluster is known only with its first records.
+    // The first records of a new cluster are its level and its registrations.
     if (metadata.place === undefined) return []
-    if (this.#mustRaiseLevel()) return raiseLevel(metadata, FeatureLevel.VOTER_CHANGES)
     const next = this.#next()
     if (next) return [quorumChange(next)]
-    if (metadata.featureLevel < FeatureLevel.OBSERVERS) return [] // `ReplicaController.spread` does the rest
     const topics = everywhereTopics.flatMap(name => metadata.findTopic(name) ?? [])
     return topics.flatMap(topic => topic.partitions.flatMap((_, index) => this.#follow(topic, index)))
   }
 
-  #mustRaiseLevel(): boolean {
-    const { metadata, quorum, replica } = this.#options
-    const isAlone = replica.voters.members.length === 1 && quorum.introduced.size > 0
-    if (!isAlone || metadata.featureLevel >= FeatureLevel.VOTER_CHANGES) return false
-    const supported = [
-      ...Array.from(metadata.brokers.values(), broker => levelsOf(broker).newest),
-      ...Array.from(quorum.introduced.values(), ({ newestLevel }) => newestLevel),
-    ]
-    return Math.min(...supported) >= FeatureLevel.VOTER_CHANGES
-  }
-
   /** Returns the replicas of the metadata log after the next step, or null if there is none at the moment. */
   #next(): PartitionImage | null {
-    const { nodeId, metadata, replica, clock } = this.#options
+    const { nodeId, replica, clock } = this.#options
     const present = this.image
     if (!replica.isReadyForNextVoters || present.votersVersion !== replica.voters.version) return null
-    const keepsObservers = metadata.featureLevel >= FeatureLevel.OBSERVERS
-    const planned = keepsObservers ? this.#plan(present) : present
+    const planned = this.#plan(present)
     if (planned !== present) return planned
-    const image = this.#begin(present, keepsObservers ? [] : [...this.#options.quorum.introduced.keys()])
-    return (
-      image &&
-      nextStep(image, {
-        leaderId: nodeId,
-        caughtUp: replica.followers?.caughtUp(clock.mono()) ?? [],
-        isLost: one => this.#isLost(one),
-        keepsObservers,
-        directoryOn: id => this.directoryOn(id),
-      })
-    )
-  }
-
-  /** Returns the voters with a goal, if one of them is lost or if `newVoters` has another one. */
-  #begin(image: PartitionImage, newVoters: readonly number[]): PartitionImage | null {
-    const { metadata, logger } = this.#options
-    if (isReassigning(image)) return image
-    const present = nodesOf(image)
-    const added = newVoters.filter(id => !present.includes(id))
-    if (added.length === 0 && !image.voters.some(one => this.#isLost(one))) return null
-    if (metadata.featureLevel >= FeatureLevel.VOTER_CHANGES)
-      return { ...image, wanted: [...present, ...added], previous: present }
-    const text = `a broker cannot join, because the cluster has feature level ${metadata.featureLevel}. Run: loggerhead cluster upgrade`
-    logger.limited('feature level', { event: 'level-too-low', featureLevel: metadata.featureLevel }, text)
-    return null
+    const isLost = (voter: ReplicaImage) => this.#isLost(voter)
+    if (!isReassigning(present) && !present.voters.some(isLost)) return null
+    return nextStep(replaceLost(present), {
+      leaderId: nodeId,
+      caughtUp: replica.followers?.caughtUp(clock.mono()) ?? [],
+      isLost,
+      keepsObservers: true,
+      directoryOn: id => this.directoryOn(id),
+    })
   }
 
   /** Chooses the voters and the observers of the metadata log. */

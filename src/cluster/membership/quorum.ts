@@ -29,7 +29,7 @@ import { Introduction } from '../links/peer-messages.ts'
 import type { PeerTls } from '../links/peer-tls.ts'
 import { type PeerMetadata, Peers } from '../links/peers.ts'
 import { nodeAt } from '../links/seeds.ts'
-import { FeatureLevel, levelsOf } from '../metadata/feature-level.ts'
+import { levelsOf } from '../metadata/feature-level.ts'
 import { METADATA_LOG, METADATA_TOPIC_ID } from '../metadata/metadata-log.ts'
 import type { BrokerImage } from '../metadata/metadata-records.ts'
 import { isMajority, type ReplicaId, type Voters } from '../raft/voters.ts'
@@ -64,7 +64,7 @@ export interface QuorumOptions
   clusterId: ClusterId
   /** Called if this broker must not continue. */
   onBroken: (error: Error) => void
-  /** Called with the wall clock of another node, or with −1 if its build does not tell. */
+  /** Called with the wall clock of another node. */
   onClock: (nodeId: number, wallMs: number) => void
   secret: string | null
   /** How the links are encrypted; null if they are not. */
@@ -152,7 +152,6 @@ export class Quorum {
       clusterId,
       roots: options.directories.map(({ root }) => root),
       brokers: () => Math.max(options.servers.length, options.registrations().size),
-      metadata: () => this.#metadata!,
       canDoWithout: nodeIds => this.#canDoWithout(nodeIds),
       onTwin: twin => this.twins.met(twin),
       onOutvoted: text => this.#giveUp(text),
@@ -167,12 +166,10 @@ export class Quorum {
       processId: newUuid(random),
       address: { ...options.address },
     }
-    const hasFlowControl = () => levels().clusterLevel >= FeatureLevel.FLOW_CONTROL
     this.#links = new PeerLinks(
       {
         ...options,
         own,
-        hasFlowControl,
         isWatched: other => this.#isWatched(other),
         hasController: () => this.controllerId >= 0,
         isRegistered: other => options.registrations().has(other),
@@ -195,7 +192,6 @@ export class Quorum {
     this.patchPeers = new PatchPeers({
       nodeId,
       links: this.#links,
-      isEnabled: () => levels().clusterLevel >= FeatureLevel.SELF_REPAIR,
       find: key => this.replicas.find(key),
       peers: this.peers,
     })
@@ -203,18 +199,12 @@ export class Quorum {
       group.topicId.equals(METADATA_TOPIC_ID)
         ? (this.#introduced.get(nodeOf(voter))?.replica ?? voter) !== voter
         : options.isLost(group, voter)
-    this.replicas = new Replicas({
-      ...options,
-      links: this.#links,
-      isLost,
-      hasGossip: () => this.gossip.isOn,
-    })
+    this.replicas = new Replicas({ ...options, links: this.#links, isLost })
     this.gossip = this.#createGossip()
-    const receivers = () => (levels().clusterLevel < FeatureLevel.SELF_REPAIR ? [] : this.#introduced.keys())
     this.rollbacks = new Rollbacks({
       ...options,
       processId: own.processId,
-      receivers,
+      receivers: () => this.#introduced.keys(),
       isVoter: () => this.#metadata!.voters.members.includes(this.#metadata!.id),
       partners: this.replicas.partners,
       send,
@@ -409,8 +399,7 @@ export class Quorum {
 
   #createGossip(): Gossip {
     const { leaders, onClaims } = this.replicas
-    const isAllowed = () => this.#options.levels().clusterLevel >= FeatureLevel.GOSSIP
-    const gossip = new Gossip({ ...this.#options, links: this.#links, leaders, isAllowed })
+    const gossip = new Gossip({ ...this.#options, links: this.#links, leaders })
     onClaims.subscribe((nodeId, version) => gossip.hints.heard(nodeId, version))
     return gossip
   }
@@ -490,7 +479,6 @@ export class Quorum {
       registration: encode(BrokerMetadataValue, 0, { ...this.#registration!, peerAddress: this.ownAddress }),
       members: this.#links.members,
       wallMs: Math.floor(this.#options.clock.wall()),
-      clusterLevel: this.#options.levels().clusterLevel || firstLevelOf(metadata.voters),
       clusterId: this.#options.clusterId.value,
       folder: this.admission.claim,
     }
@@ -500,11 +488,11 @@ export class Quorum {
   #meet(nodeId: number, { reader }: Frame): void {
     const introduction = decodeFrom(reader, Introduction, 0)
     const registration = decode(BrokerMetadataValue, 0, introduction.registration)
-    const { metadataReplica: replica, metadataVoters: voters, clusterLevel, clusterId, folder } = introduction
-    if (folder && !folder.isNew && !this.#admit({ nodeId, clusterId, folder })) return
+    const { metadataReplica: replica, metadataVoters: voters, clusterId, folder } = introduction
+    if (!folder.isNew && !this.#admit({ nodeId, clusterId, folder })) return
     const cluster = this.admission.clusterOf(nodeId)
     const { newest: newestLevel } = levelsOf(registration)
-    this.#introduced.set(nodeId, { replica, voters, registration, newestLevel, clusterLevel, cluster })
+    this.#introduced.set(nodeId, { replica, voters, registration, newestLevel, cluster })
     this.#options.onClock(nodeId, introduction.wallMs)
     this.rollbacks.compare(nodeId, introduction.witnessed)
     const { servers } = this.#options

@@ -47,8 +47,8 @@ export interface RegistrationOptions {
   lostReplicas: () => BrokerImage['lostReplicas']
   /** Appends changes to the metadata log. Rejects if this broker is not the controller. */
   change: (decide: () => readonly MetadataChange[]) => Promise<void>
-  /** Begins the moves of partitions that follow from the new registrations; see `Assignments`. */
-  followBrokers: () => Promise<void>
+  /** Begins to replace the replicas that the registrations report as lost; see `Assignments`. */
+  replaceLost: () => Promise<void>
 }
 
 export class Registration {
@@ -135,7 +135,7 @@ export class Registration {
 
   /** Records how the brokers register themselves. Has no effect unless this broker is the controller. */
   registerAll(): void {
-    const { quorum, metadata, nodeId, change, followBrokers } = this.#options
+    const { quorum, metadata, nodeId, change, replaceLost } = this.#options
     if (!quorum) return
     const all = new Map([...quorum.introduced].map(([id, { registration }]) => [id, registration]))
     all.set(nodeId, this.image)
@@ -144,7 +144,7 @@ export class Registration {
     const admitted = () => new Map([...all].filter(([id]) => mayRegister(id)))
     // If this broker is no longer the controller, the next one registers all.
     change(() => withStoreMarks(metadata, registerBrokers(metadata, admitted(), quorum.firstLevel)))
-      .then(followBrokers)
+      .then(replaceLost)
       .catch(() => {})
   }
 

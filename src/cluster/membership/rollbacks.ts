@@ -42,7 +42,7 @@ export interface RollbacksOptions {
   processId: string
   clock: Clock
   logger: Logger
-  /** Returns the brokers that have introduced themselves, if the feature level lets them hear positions. */
+  /** Returns the brokers that have introduced themselves. */
   receivers: () => Iterable<number>
   /** Returns whether this broker votes on the metadata. */
   isVoter: () => boolean

@@ -10,7 +10,6 @@
 import { type Clock, pause } from '../../base/clock.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { reassign } from '../controller/reassignment.ts'
-import { FeatureLevel } from '../metadata/feature-level.ts'
 import { ConfigResource, goalOf, type Metadata } from '../metadata/metadata.ts'
 import { hasRole, type MetadataChange, NodeRole, type ReplicaImage } from '../metadata/metadata-records.ts'
 import { type MetadataVoters, quorumChange } from './metadata-voters.ts'
@@ -50,7 +49,6 @@ export class VoterChanges {
       const isRunning = voters().nameOf(nodeId) !== undefined
       if (this.votes(nodeId) && isRunning && voters().chosen.length === 0) return []
       if (this.votes(nodeId)) throw new KafkaError('DUPLICATE_VOTER', `node ${nodeId} votes already`)
-      metadata.requireLevel(FeatureLevel.OBSERVERS)
       const node = metadata.findBroker(nodeId)
       if (!node || !isRunning)
         throw refusal(
@@ -67,15 +65,13 @@ export class VoterChanges {
 
   /** Lets a voter only observe, and resolves when it does. `directoryId` is as for `add`. */
   async remove(nodeId: number, directoryId?: string): Promise<void> {
-    const { metadata, voters, change } = this.#options
-    metadata.requireLevel(FeatureLevel.VOTER_CHANGES)
+    const { voters, change } = this.#options
     await change(() => {
       const isNamed = (one: ReplicaImage) =>
         one.nodeId === nodeId && (one.directoryId === directoryId || this.#owns(nodeId, directoryId))
       if (!voters().image.voters.some(isNamed))
         throw new KafkaError('VOTER_NOT_FOUND', `node ${nodeId} does not vote on the metadata`)
       const isRunning = voters().nameOf(nodeId) !== undefined
-      if (isRunning) metadata.requireLevel(FeatureLevel.OBSERVERS)
       const isManual = isRunning || voters().chosen.length > 0
       const rest = voters().wanted.filter(id => id !== nodeId)
       return [...this.withdraw(nodeId), ...(isManual ? [this.choose(rest)] : [])]

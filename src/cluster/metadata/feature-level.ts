@@ -17,11 +17,14 @@
 /** The name of the level in the metadata, and for clients of Kafka. */
 export const LEVEL_FEATURE = 'loggerhead.version'
 
-/** The name of the record that an older cluster gets when it reaches `BALANCER`. It has the level before. */
+/** The name of the record that marks a cluster which once ran without a balancer. It is only read. */
 export const UPGRADED_FEATURE = 'loggerhead.upgraded.from'
 
-/** The name of the record that says that `_schemas` was deleted once. Older builds ignore it. */
+/** The name of the record that says that `_schemas` was deleted once. */
 export const SCHEMAS_DELETED_FEATURE = 'loggerhead.schemas.deleted'
+
+/** The level of metadata that has no record of its level. Stored data depends on this number. */
+export const IMPLICIT_LEVEL = 1
 
 /** The levels, with a line on what each one brings. */
 export const FeatureLevel = {
@@ -135,8 +138,8 @@ export function registeredLevels({ oldest, newest }: LevelRange): RegisteredFeat
   return [{ name: LEVEL_FEATURE, level: newest, oldestLevel: oldest }]
 }
 
-/** Returns the levels that a registered broker supports. The first builds did not register any. */
+/** Returns the levels that a registered broker supports. */
 export function levelsOf({ features }: { readonly features: readonly RegisteredFeature[] }): LevelRange {
   const feature = features.find(({ name }) => name === LEVEL_FEATURE)
-  return { oldest: feature?.oldestLevel ?? FeatureLevel.FIRST, newest: feature?.level ?? FeatureLevel.FIRST }
+  return { oldest: feature?.oldestLevel ?? IMPLICIT_LEVEL, newest: feature?.level ?? IMPLICIT_LEVEL }
 }

@@ -189,9 +189,7 @@ export function encodeChange(change: MetadataChange): KeyedBytes {
   }
 }
 
-/**
- * Returns the oldest version that can describe a partition, so that earlier builds read all that they can.
- */
+/** Returns the oldest version that can describe a partition, which is also the shortest. */
 function versionOf({ wanted, observers }: PartitionImage): number {
   if (observers.length > 0) return OBSERVED_VERSION
   return wanted.length > 0 ? REASSIGNED_VERSION : VERSION

@@ -22,7 +22,7 @@ import type { OffsetAndEpoch } from '../../storage/log/replica-checkpoint.ts'
 import type { AccessChange } from './access-records.ts'
 import { ClientQuotas } from './client-quotas.ts'
 import {
-  FeatureLevel,
+  IMPLICIT_LEVEL,
   LEVEL_FEATURE,
   levelTooLowText,
   SCHEMAS_DELETED_FEATURE,
@@ -83,7 +83,6 @@ export function isRemoved(metadata: Metadata, nodeId: number): boolean {
 
 /** Returns the change after which a node is in one of the two lists, and not in the other. */
 export function listOnlyIn(metadata: Metadata, nodeId: number, list: BrokerList): MetadataChange[] {
-  if (metadata.featureLevel < FeatureLevel.BALANCER) return []
   const value = new Map(metadata.configsOf(ConfigResource.BROKER, ''))
   for (const name of BROKER_LISTS) {
     const ids = listedIn(metadata, name).filter(id => id !== nodeId)
@@ -96,7 +95,7 @@ export function listOnlyIn(metadata: Metadata, nodeId: number, list: BrokerList)
 
 function listedIn(metadata: Metadata, name: BrokerList): number[] {
   const list = metadata.configsOf(ConfigResource.BROKER, '').get(name) ?? ''
-  return metadata.featureLevel < FeatureLevel.BALANCER ? [] : (list.match(/\d+/g) ?? []).map(Number)
+  return (list.match(/\d+/g) ?? []).map(Number)
 }
 
 const QUORUM_ID = METADATA_TOPIC_ID.toString('base64url')
@@ -141,15 +140,16 @@ export class Metadata {
   place: OffsetAndEpoch | undefined
   /** The replicas of the metadata log. Undefined while they are the first ones; see `bootstrap`. */
   quorum: PartitionImage | undefined
-  /** The UUID that the cluster got in an upgrade; see `cluster-uuid`. */
+  /** Only a cluster that was founded without a UUID has this record of it; see `cluster-uuid`. */
   clusterUuid: string | undefined
   /** Grows with each change of a registration. */
   brokersRevision = 0
   /** Whether an earlier `_schemas` has given out ids that no log has any more. */
   wereSchemasDeleted = false
-  #wasUpgraded = false
+  /** Whether the cluster has run without a balancer. Its partitions do not say which ones a person placed. */
+  predatesBalancer = false
   #nextProducerId = 0
-  #featureLevel: number = FeatureLevel.FIRST
+  #featureLevel = IMPLICIT_LEVEL
 
   get topics(): Iterable<TopicImage> {
     return this.#byName.values()
@@ -176,11 +176,6 @@ export class Metadata {
   /** The level that decides which records and messages the cluster uses; see `feature-level`. */
   get featureLevel(): number {
     return this.#featureLevel
-  }
-
-  /** Whether the cluster has run without a balancer. Its partitions do not say which ones a person placed. */
-  get predatesBalancer(): boolean {
-    return this.#wasUpgraded || this.#featureLevel < FeatureLevel.BALANCER
   }
 
   /** Throws the error for the client if the cluster's level is too low for what the client wants. */
@@ -298,7 +293,7 @@ export class Metadata {
         return
       case 'featureLevel':
         if (change.name === LEVEL_FEATURE) this.#featureLevel = change.level
-        if (change.name === UPGRADED_FEATURE) this.#wasUpgraded = true
+        if (change.name === UPGRADED_FEATURE) this.predatesBalancer = true
         if (change.name === SCHEMAS_DELETED_FEATURE) this.wereSchemasDeleted = true
         return
       case 'clusterUuid':

@@ -16,7 +16,6 @@ import { KafkaError } from '../../protocol/errors.ts'
 import { type Gap, pastGap } from '../../protocol/offset-gaps.ts'
 import { isControl, lastOffsetOf } from '../../protocol/record-batch.ts'
 import type { LogSlice } from '../../storage/log/log-reader.ts'
-import { FeatureLevel } from '../metadata/feature-level.ts'
 import type { Metadata } from '../metadata/metadata.ts'
 import { findJumps, JUMP_OFFSETS_MIN } from './offset-jump.ts'
 import { IsolationLevel, type Partition } from './partition.ts'
@@ -80,7 +79,6 @@ export class GapRecorder {
 
   #jumpsOf({ topicId, index, replica, log, tier, rules }: Partition): number[] {
     if (!replica.isServing || !log.isUsable || rules.isInternal || tier?.isReadOnly) return []
-    if (this.#metadata.featureLevel < FeatureLevel.CERTIFICATES) return []
     return findJumps(log, this.#metadata.gaps.of(topicId, index), tier?.localStart ?? log.startOffset)
   }
 

@@ -200,21 +200,19 @@ describe('a broker whose disk was restored from a snapshot', () => {
       )
     }))
 
-  test('is noticed by a leader, and catches up, in a cluster whose feature level has no positions', () =>
-    OperatedCluster.play(
-      async world => {
-        const snapshot = takeSnapshot(world.host(2))
-        await world.write()
-        await world.cluster.pause(300)
-        world.kill(2)
-        restoreSnapshot(world.host(2), snapshot)
-        await world.start(2)
-        await world.expectNothingLost()
-        expect(world.lines.filter(line => line.startsWith('warn log-dir-rolled-back'))).toHaveLength(1)
-      },
-      {},
-      { oldest: 1, newest: 5 },
-    ))
+  test('is noticed by a leader, and catches up, if nobody remembers its positions', () =>
+    OperatedCluster.play(async world => {
+      for (const { context } of world.cluster.brokers.values())
+        context.cluster.quorum!.rollbacks.witnessedOf = () => []
+      const snapshot = takeSnapshot(world.host(2))
+      await world.write()
+      await world.cluster.pause(300)
+      world.kill(2)
+      restoreSnapshot(world.host(2), snapshot)
+      await world.start(2)
+      await world.expectNothingLost()
+      expect(world.lines.filter(line => line.startsWith('warn log-dir-rolled-back'))).toHaveLength(1)
+    }))
 
   test('goes on with a partition that no other broker has', () =>
     OperatedCluster.play(async world => {

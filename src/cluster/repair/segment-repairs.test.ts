@@ -8,7 +8,6 @@ import { entriesOf } from '../../../test/simulation/replica-watch.ts'
 import { DamagedPartition, FIELDS, restartAfter, UNCACHED } from '../../../test/support/damaged-partition.ts'
 import { loggedLines } from '../../../test/support/logged-lines.ts'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
-import { FeatureLevel } from '../metadata/feature-level.ts'
 import type { Voters } from '../raft/voters.ts'
 
 const NODES = [1, 2, 3]
@@ -194,20 +193,6 @@ test('without a good copy, the brokers say so, remove nothing, and wait calmly',
     expect(broker.health().map(({ name }) => name)).not.toContain('segments')
     expect(await broker.metrics()).toContain('loggerhead_logs_damaged 0\n')
   }, UNCACHED))
-
-test('before the feature level allows patches, a leader only hands over', () =>
-  SimulatedCluster.play(
-    async cluster => {
-      const partition = await DamagedPartition.create(cluster, 5)
-      await partition.flip(1, 2)
-      expect(await partition.consume(5)).toBeLessThan(1_000)
-      await cluster.pause(2_000)
-      expect(partition.on(1).log.damagedSegments.isEmpty).toBe(false)
-    },
-    UNCACHED,
-    1,
-    { oldest: 1, newest: FeatureLevel.SELF_REPAIR - 1 },
-  ))
 
 test('a compacted replica votes until the others can do without it, and is then replaced', () =>
   SimulatedCluster.play(async cluster => {

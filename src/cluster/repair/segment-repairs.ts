@@ -185,7 +185,7 @@ export class SegmentRepairs {
     }
     if (!repair.damage) return true
     const replica = this.#replicaOf(repair)
-    if (!quorum?.patchPeers.isEnabled || !replica) return this.#postpone(repair, undefined)
+    if (!quorum || !replica) return this.#postpone(repair, undefined)
     const copiesFrom = (offset: number) => quorum.patchPeers.copiesFrom(replica, offset)
     const { batches, left } = await patchSegment(log, environment, segment, repair.damage, {
       copiesFrom,
@@ -244,8 +244,6 @@ export class SegmentRepairs {
     if (!this.#replicaOf(repair)?.isReplicated) return 'There is no other replica. Nothing is removed'
     if (repair.obstacle === 'no fit')
       return 'No patch fits, so this replica is filled again as soon as the others are a healthy majority'
-    if (repair.obstacle === 'no copy')
-      return 'No replica that can be reached has a good copy. Nothing is removed, and the broker keeps asking'
-    return 'It is repaired when the feature level of the cluster is 6 or higher. Run: loggerhead cluster upgrade'
+    return 'No replica that can be reached has a good copy. Nothing is removed, and the broker keeps asking'
   }
 }

@@ -13,15 +13,9 @@ import { nodeOf } from './replica-id.ts'
 
 export class Partners {
   readonly #ids = new Set<number>()
-  readonly #isEverybody: () => boolean
-
-  /** `isEverybody` returns true as long as the cluster has no gossip. */
-  constructor(isEverybody: () => boolean) {
-    this.#isEverybody = isEverybody
-  }
 
   has(nodeId: number): boolean {
-    return this.#ids.has(nodeId) || this.#isEverybody()
+    return this.#ids.has(nodeId)
   }
 
   /** Adds the partners that a replica has now. */

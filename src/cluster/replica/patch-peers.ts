@@ -25,8 +25,6 @@ import type { Links } from './replicas.ts'
 export interface PatchPeersOptions {
   nodeId: number
   links: Pick<Links, 'alive' | 'send'>
-  /** Returns whether the feature level of the cluster allows these frames. */
-  isEnabled: () => boolean
   find: (key: string) => Replica | undefined
   peers: Peers
 }
@@ -56,10 +54,6 @@ export class PatchPeers {
     options.peers.handle(PeerMethod.FETCH_PATCH, ({ body }) => this.#serve(body))
   }
 
-  get isEnabled(): boolean {
-    return this.#options.isEnabled()
-  }
-
   /** Whether any other broker has damaged segments. */
   get knowsDamage(): boolean {
     return this.#damaged.size > 0
@@ -75,7 +69,7 @@ export class PatchPeers {
   /** Tells the other brokers which replicas of this one are damaged, unless they know it. */
   announce(groups: readonly LogIdentity[]): void {
     const isKnown = groups.length === this.#own.length && groups.every((one, at) => one === this.#own[at])
-    if (isKnown || !this.isEnabled) return
+    if (isKnown) return
     this.#own = groups
     for (const nodeId of this.#options.links.alive) this.#announceTo(nodeId)
   }
@@ -113,7 +107,7 @@ export class PatchPeers {
     const { nodeId: own, links } = this.#options
     const request = encode(PatchRequest, 0, { ...groupFields(identity, -1), offset })
     for (const nodeId of new Set([...voters.members, ...voters.learners].map(nodeOf))) {
-      if (nodeId === own || !links.alive.includes(nodeId) || !this.isEnabled) continue
+      if (nodeId === own || !links.alive.includes(nodeId)) continue
       yield await this.#ask(nodeId, request)
     }
   }

@@ -60,8 +60,6 @@ export interface ReplicasOptions {
   random: Random
   /** A broker that is silent for this time counts as lost. */
   timeoutMs: number
-  /** Returns whether the cluster gossips. Until then, all brokers are partners. */
-  hasGossip: () => boolean
   /** Returns `replica.lag.time.max.ms`. */
   lagMs: () => number
   /** Limits how fast this broker fills new replicas. */
@@ -84,7 +82,7 @@ const EARLY_MAX = 20_000
 
 export class Replicas implements ReplicaNetwork {
   readonly leaders = new Leaders()
-  readonly partners: Partners
+  readonly partners = new Partners()
   readonly readIndex: ReadIndex
   readonly counters = new LeaderCounters(nodeId => this.isAlive(nodeId))
   readonly readLeases: ReadLeases
@@ -124,7 +122,6 @@ export class Replicas implements ReplicaNetwork {
     this.#options = options
     this.#lastWatch = options.clock.mono()
     this.#frames = new GroupFrames(options.links, replica => this.#noteChange(replica))
-    this.partners = new Partners(() => !options.hasGossip())
     this.#claims = new OwnClaims({ ...options, leaders: this.leaders, partners: this.partners })
     this.readLeases = new ReadLeases(options.clock)
     this.readIndex = new ReadIndex({ ...options, leases: this.readLeases })

@@ -6,12 +6,10 @@
 
 import { describe, expect, test } from 'vitest'
 import type { StoreCall } from '../../../test/support/memory-object-store.ts'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
-import { TIERED, TIERING, TierScene } from '../../../test/support/tier-scene.ts'
+import { TIERED, TierScene } from '../../../test/support/tier-scene.ts'
 import { TransactionalClient } from '../../../test/support/transactional-client.ts'
 import { electLeaders } from '../../client/admin/elections.ts'
 import { reassignPartitions } from '../../client/admin/reassignments.ts'
-import { deleteTopics } from '../../client/topics.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { ElectionType } from '../../protocol/messages/elect-leaders.ts'
 import { buildBatch } from '../../protocol/record.ts'
@@ -378,25 +376,6 @@ describe('replicas:', () => {
       { brokers: 5, listed: 3 },
     ))
 })
-
-test('a cluster at feature level 16 refuses tiering, and writes nothing that its older brokers cannot read', () =>
-  SimulatedCluster.playWith(
-    [],
-    async cluster => {
-      const scene = new TierScene(cluster)
-      await cluster.brokers.get(1)!.close()
-      cluster.levels = { oldest: 1, newest: 17 }
-      await cluster.start(1)
-      await expect(scene.createTopic('t')).rejects.toThrow(/level 17/)
-      await scene.createTopic('t', { 'remote.storage.enable': false })
-      await expect(scene.alter('t', TIERED)).rejects.toThrow(/level 17/)
-      await scene.produce('t', ['first'])
-      await deleteTopics(cluster.client, ['t'])
-      expect([scene.nodeOf(1).metadata.tiers.purges.size, scene.names]).toEqual([0, []])
-    },
-    TIERING,
-    { oldest: 1, newest: 16 },
-  ))
 
 test('a leader whose tier record was lost does not take the first version in the bucket for its own', () =>
   TierScene.play(async scene => {

@@ -144,7 +144,7 @@ export const BrokerMetadataValue = message('BrokerMetadataValue', {
       .tagged(2),
     /** The machine on which the broker runs. Empty if it is not known. */
     host: string.default('').tagged(3),
-    /** Where the other nodes connect to this one. Null if it has no others, or is of an earlier build. */
+    /** Where the other nodes connect to this one. Null if it has no others. */
     peerAddress: struct({ host: string, port: int32 }).nullable().default(null).tagged(4),
     /** A sum of `NodeRole`s. It is 0 for a node that an operator has announced, and that has never run. */
     roles: int8.default(3).tagged(5),
@@ -181,7 +181,7 @@ export const ClusterUuidMetadataKey = message('ClusterUuidMetadataKey', {
   fields: {},
 })
 
-/** The UUID that a cluster got when it was upgraded to feature level 6. */
+/** The UUID of a cluster that was founded without one, before release 1.0. No broker appends it any more. */
 export const ClusterUuidMetadataValue = message('ClusterUuidMetadataValue', {
   versions: [0, 0],
   flexibleSince: 0,

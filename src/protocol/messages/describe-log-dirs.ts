@@ -52,7 +52,7 @@ export const DescribeLogDirs = api(35, 'DescribeLogDirs', {
       /** Whether the broker refuses producers, because the disk has less free space than its reserve. */
       isFull: bool.since(2).tagged(OWN_TAGS),
     }),
-    /** The health checks of this broker that have a reason. Earlier builds send a text in the tag before. */
+    /** The health checks of this broker that have a reason. */
     warnings: arrayOf({ name: string, reason: string })
       .default([])
       .since(2)

@@ -22,7 +22,6 @@ import { Segment } from '../log/segment.ts'
 import { segmentName } from '../log/segment-names.ts'
 import { verifySegment } from '../log/segment-verification.ts'
 import { findLargestTimestamp, findOffsetAtTimestamp } from '../log/timestamp-search.ts'
-import { openSealedFile } from '../sealed-file.ts'
 import { checkDirectory } from './check.ts'
 import { repairPartition } from './repair.ts'
 import { repairCopy } from './restore-copy.ts'
@@ -417,14 +416,6 @@ test('reading continues after a part without remaining records, even if the next
   }
   await cleanerOf(one).run()
   expect(seen).toEqual(['1 a=2', '2 b=3'])
-})
-
-test('guards have version 1 while the broker may go back to an older build', async () => {
-  const one = await openTyped()
-  await cleanerOf(one, { hasOldGuards: () => true }).run()
-  const bytes = await readWhole(one.disk, `${FOLDER}/${segmentName(0, '.guard')}`)
-  expect(openSealedFile('LHGD', 1, bytes, 'guard').version).toBe(1)
-  expect(linesOf(await readAll((await reopen(one)).log))).toEqual(CLEANED)
 })
 
 describe('a segment that is missing after a compacted one', () => {

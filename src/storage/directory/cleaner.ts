@@ -46,8 +46,6 @@ export interface CleanerOptions {
   floorOf?: (log: PartitionLog) => number
   /** Returns true while topics must not be compacted. Blob logs still lose their garbage. */
   isPaused?: () => boolean
-  /** Returns true while the feature level allows only guards of version 1. */
-  hasOldGuards?: () => boolean
   /** Returns whether a log directory refuses producers for lack of space. */
   isFull?: (root: string) => boolean
 }
@@ -315,7 +313,6 @@ export class Cleaner {
       floor: floorOf(log),
       pause: bytes => this.#pause(bytes),
       isStopped: () => this.#isClosed,
-      hasOldGuards: this.#options.hasOldGuards?.(),
     })
     this.#count(cleaned)
     logger.info(

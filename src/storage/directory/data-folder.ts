@@ -337,8 +337,8 @@ async function requireOneUuid(
   const leadingRoot = roots[owners.indexOf(leading)]!
   const { clusterUuid, formerUuid } = leading.identity
   const metadataOf = async (root: string) => (await readCheckpoint(disk, root))?.metadataIn
-  // A folder has no UUID if it is empty, or has missed the upgrade. In the second case, it was last used with
-  // the same metadata as the others.
+  // A folder has no UUID if it is empty, or if the broker stopped while it stored its first one. In the
+  // second case, the folder was last used with the same metadata as the others.
   const mayLackUuid = async (root: string) =>
     (await listPartitionFolders(disk, root)).length === 0 ||
     (await metadataOf(root)) === (await metadataOf(leadingRoot))

@@ -21,8 +21,6 @@ export interface ScrubberOptions {
   /** Time from the beginning of one pass to that of the next. With 0, only guards are upgraded. */
   intervalMs: number
   bytesPerSecond: number
-  /** Returns whether guards must keep version 1, because the broker may go back to an older build. */
-  hasOldGuards?: () => boolean
 }
 
 /** Time from the start to the first look for work, and between two looks. */
@@ -81,7 +79,7 @@ export class Scrubber {
     while (!this.#isClosed && (isOn || !this.#upgradesGuard)) {
       await this.#pause(this.#urgent.size > 0 ? 0 : idleMs, true)
       await this.#scrubUrgent()
-      if (!this.#upgradesGuard && !this.#options.hasOldGuards?.()) await this.#upgradeGuards()
+      if (!this.#upgradesGuard) await this.#upgradeGuards()
       for (const directory of directories)
         if (isOn && this.#mayScrub(directory)) await this.#continuePass(directory)
     }

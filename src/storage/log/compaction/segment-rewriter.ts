@@ -32,8 +32,6 @@ export interface RewriteOptions {
   pause: (bytes: number) => Promise<void> | undefined
   /** Returns true if the broker is stopping. The compaction then ends early. */
   isStopped: () => boolean
-  /** True if guards must have version 1, so that the broker can go back to an older build. */
-  hasOldGuards?: boolean | undefined
 }
 
 /** Returns what stays of the batch at a position: itself, a smaller one, or nothing. */
@@ -115,7 +113,7 @@ export class SegmentRewriter {
   async split(segment: Segment): Promise<Segment[]> {
     const room = await this.room()
     const pieceBytes = Math.max(room / 2, PIECE_BYTES_MIN, segment.sizeBytes / PIECES_MAX)
-    if (segment.sizeBytes <= room || pieceBytes > room || this.#options.hasOldGuards) return [segment]
+    if (segment.sizeBytes <= room || pieceBytes > room) return [segment]
     const guard = new GuardBuilder(segment.baseOffset)
     const indexes = Segment.create(this.#environment, this.#log.path, segment.baseOffset)
     const cuts: Cut[] = []
@@ -186,7 +184,7 @@ export class SegmentRewriter {
     }
     await cleaned.writeIndexes({ final: true, stage: '.cleaned' })
     cleaned.endOffset = group.at(-1)!.endOffset
-    const bytes = guard.format(this.#options.hasOldGuards ? undefined : cleaned.endOffset)
+    const bytes = guard.format(cleaned.endOffset)
     await this.#writeSynced(`${cleaned.file('.guard')}.cleaned`, bytes)
     return endOffset
   }
