@@ -10,6 +10,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { entryPoints, programs, standalonePrograms } from '../scripts/entry-points.mjs'
+import { FeatureLevel, OWN_LEVELS } from '../src/cluster/metadata/feature-level.ts'
 import { linesMatching, listFiles, root, SourceFile } from './support/source-files.ts'
 
 const files = listFiles()
@@ -481,6 +482,28 @@ test('a test takes no seed from the clock, and no size from a variable of its ow
     .filter(file => file.isTest || /^(?:test|compat-tests)\//.test(file.path))
     .flatMap(({ path }) =>
       patterns.flatMap(([pattern, remedy]) => linesMatching(path, pattern, `; ${remedy}`)),
+    )
+  expect(findings).toEqual([])
+})
+
+test('no condition names a feature level that every supported cluster has', () => {
+  const { oldest } = OWN_LEVELS
+  const [first, ...later] = Object.entries(FeatureLevel)
+  expect(later.filter(([, level]) => level <= oldest)).toEqual([])
+  // The refusals compare with the `LevelRange` of the build, so they name no level.
+  const numbers = Array.from({ length: oldest }, (_, index) => index + 1)
+  const reached = `(?:${numbers.join('|')}|IMPLICIT_LEVEL|OWN_LEVELS\\.oldest)\\b`
+  const [level, comparison] = ['(?:feature|cluster)Level(?:\\(\\))?', '\\s+(?:[<>]=?|[!=]==)\\s+']
+  const conditions = [
+    `FeatureLevel\\.${first![0]}\\b`,
+    `${level}${comparison}${reached}`,
+    `\\b${reached}${comparison}\\S*${level}`,
+    `requireLevel\\(${reached}`,
+  ]
+  const findings = product
+    .filter(({ path }) => basename(path) !== 'feature-level.ts')
+    .flatMap(({ path }) =>
+      linesMatching(path, new RegExp(conditions.join('|'), 'g'), 'is settled at the start'),
     )
   expect(findings).toEqual([])
 })

@@ -1,6 +1,7 @@
 /**
- * Opens the data folders of earlier versions. Each file in `data-folders/` has one folder, as a broker left
- * it after a clean stop or `kill -9`. The number in its name is that of the format:
+ * Opens or refuses the data folders of earlier versions. Each file in `data-folders/` has one folder, as a
+ * broker left it after a clean stop or `kill -9`. These have no record of a feature level, so they are too
+ * old. The number in the name is that of the format:
  *
  * 1. The journal has frames of its own kind. Topics are stored with their partitions.
  * 2. The journal and the write-ahead logs have the same frames.
@@ -18,9 +19,11 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { NodeClock } from '../src/base/node/node-clock.ts'
+import { NodeDisk } from '../src/base/node/node-disk.ts'
 import { realTime } from '../src/base/node/time/real-time.ts'
 import { createBroker } from '../src/index.ts'
 import { openSealedFile, sealFile } from '../src/storage/sealed-file.ts'
+import { contentsOf } from './support/folder-contents.ts'
 import { temporaryFolder } from './support/live-broker.ts'
 import { createKinds, findKinds } from './support/state-probes.ts'
 import { openBroker } from './support/state-scene.ts'
@@ -38,25 +41,17 @@ function asOriginal(path: string, bytes: Buffer): Buffer {
 
 const packedIn = (folder: string) => readdirSync(folder).filter(name => name.endsWith('.gz'))
 
-test.each(packedIn(FOLDERS))('the data folder %s opens with all its data', async name => {
-  const dataDir = await unpackFolder(`${FOLDERS}${name}`, asOriginal)
-  for (const added of [[], ['new']]) {
-    const broker = await createBroker({ dataDir })
-    const values = async (topic: string) => (await broker.records(topic)).map(({ value }) => value)
-    expect(broker.topics().map(topic => [topic.name, topic.partitions.length])).toEqual([
-      ['keyed', 1],
-      ['plain', 2],
-    ])
-    expect(await values('plain')).toEqual(['value 1', 'value 2', 'value 3', ...added])
-    expect(await values('keyed')).toEqual(['a', 'b', 'c'])
-    expect(await broker.group('readers')).toMatchObject({
-      offsets: [{ topic: 'plain', partition: 0, offset: 2 }],
-    })
-    if (added.length === 0) await broker.produce('plain', [{ value: 'new', partition: 0 }])
-    await broker.close()
-    expect(readdirSync(dataDir).filter(one => /gone|stray/.test(one))).toEqual([])
-  }
-})
+test.each(packedIn(FOLDERS))(
+  'the data folder %s is refused with the remedy, and no file changes',
+  async name => {
+    const dataDir = await unpackFolder(`${FOLDERS}${name}`, asOriginal)
+    const before = await contentsOf(new NodeDisk(), dataDir)
+    await expect(createBroker({ dataDir })).rejects.toThrow(
+      /the cluster has 1\. .*loggerhead cluster upgrade/,
+    )
+    expect(await contentsOf(new NodeDisk(), dataDir)).toEqual(before)
+  },
+)
 
 test.runIf(process.env.PACK_AS)('packs the folders of this version', async () => {
   const folder = await temporaryFolder()

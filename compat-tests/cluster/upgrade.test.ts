@@ -23,7 +23,7 @@ const NEXT_LEVEL = NEWEST_LEVEL + 1
 
 /** The differences between this build and the next one, which writes a new record with each topic. */
 const changes: readonly (readonly [file: string, before: string, after: string])[] = [
-  ['metadata/feature-level.ts', `NEWEST_LEVEL = ${NEWEST_LEVEL}`, `NEWEST_LEVEL = ${NEXT_LEVEL}`],
+  ['metadata/feature-level.ts', 'FeatureLevel = {', `FeatureLevel = { NEXT: ${NEXT_LEVEL},`],
   [
     'metadata/metadata-records.ts',
     '  switch (change.type) {',

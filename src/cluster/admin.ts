@@ -36,7 +36,6 @@ export interface ClusterAdminOptions {
   placementOf: (topic: NewTopic) => Placement
   /** Waits until the partitions of a topic are open. */
   whenUsable: (topic: TopicImage | undefined) => Promise<unknown>
-  reservedTopics: ReadonlyMap<string, number> | undefined
 }
 
 /** Allows every operation. Used if no quota applies. */
@@ -145,7 +144,7 @@ export class ClusterAdmin {
   /** Raises the feature level. With `validateOnly`, only checks whether that is possible. */
   async raiseLevel(level: number, validateOnly: boolean): Promise<void> {
     await this.#change(() => {
-      const changes = raiseLevel(this.#metadata, level, this.#options.reservedTopics)
+      const changes = raiseLevel(this.#metadata, level)
       return { changes: validateOnly ? [] : changes, result: undefined }
     })
   }

@@ -70,8 +70,8 @@ export interface ClusterOptions {
   growingTopics?: readonly string[]
   /** Returns the value of `loggerhead.metadata.voters`. */
   chosenVoters?: () => readonly string[]
-  /** The names of internal topics, each with the feature level from which on the broker uses it. */
-  reservedTopics?: ReadonlyMap<string, number>
+  /** The names of internal topics. */
+  reservedTopics?: ReadonlySet<string>
   /**
    * Returns the settings of a topic, given the topic's own overrides. Called again when the overrides change.
    */

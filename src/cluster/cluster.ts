@@ -88,7 +88,6 @@ export class Cluster {
   readonly onTopicDeleted = new Subscribers<[topic: TopicImage]>()
   /** Called after the settings of a resource have changed and were applied to the partitions. */
   readonly onConfigsChanged = new Subscribers<[resourceType: number, resourceName: string]>()
-  readonly onLevelRaised = new Subscribers()
 
   private constructor(options: ClusterOptions) {
     const { metadata, directories, clock, random, logger } = options
@@ -148,7 +147,6 @@ export class Cluster {
       placement: () => this.#placement(),
       placementOf: topic => this.assignments.placementOf(topic),
       whenUsable: topic => this.whenUsable(topic),
-      reservedTopics: options.reservedTopics,
     })
   }
 
@@ -366,7 +364,7 @@ export class Cluster {
     for (const change of changes) {
       if (change.type === 'partition' && change.value) grown.add(change.topicId)
       else if (change.type === 'config') this.#applyConfigs(change.resourceType, change.resourceName)
-      else if (change.type === 'featureLevel') this.#applyLevel()
+      else if (change.type === 'featureLevel') requireFit(this.levels, this.metadata)
       else if (change.type === 'broker') this.#registration.replayed(change.nodeId, change.value)
     }
     work.push(...this.assignments.follow(changes))
@@ -383,11 +381,6 @@ export class Cluster {
     for (const change of changes)
       if (change.type === 'broker') this.#registration.replayed(change.nodeId, change.value)
     this.assignments.follow([])
-  }
-
-  #applyLevel(): void {
-    requireFit(this.levels, this.metadata)
-    this.onLevelRaised.notify()
   }
 
   #applyConfigs(resourceType: number, resourceName: string): void {

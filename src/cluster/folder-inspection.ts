@@ -1,6 +1,6 @@
 /**
  * Reads the folders of a node before it starts, and refuses them for every reason that lies in the folders
- * themselves. The start checks the same, but only after it has recovered the metadata log.
+ * themselves. The start checks most of them again, but only after it has recovered the metadata log.
  *
  * Invariant: no file is changed. So the version or the settings that fit a refused folder find it as they
  * have left it.
@@ -20,7 +20,7 @@ import { KEEP_EVERYTHING } from '../storage/log/log-settings.ts'
 import type { PartitionLog } from '../storage/log/partition-log.ts'
 import { requireFit } from './controller/level-change.ts'
 import { requireOwnFolders } from './membership/cluster-uuid.ts'
-import { firstVoters } from './membership/metadata-voters.ts'
+import { firstVoters, hasItsPlace } from './membership/metadata-voters.ts'
 import { metadataReplicaId } from './membership/quorum.ts'
 import { type LevelRange, OWN_LEVELS } from './metadata/feature-level.ts'
 import { Metadata } from './metadata/metadata.ts'
@@ -49,13 +49,11 @@ export async function inspectFolders(node: InspectedNode, folders: readonly Used
     const holder = await findMetadataDirectory(directories, METADATA_LOG, quorum !== undefined)
     const { members, learners, version } = holder.hardStateOf(METADATA_LOG).voters
     if (!quorum) requireSingle(holder.root, members.length + learners.length)
-    const { metadata, log } = await readMetadata(holder, toleratesDamage)
-    requireFit(levels, metadata)
+    const { metadata, log } = await readMetadata(holder, { nodeId, levels, toleratesDamage })
     if (!quorum && metadata.isReplicated) requireSingle(holder.root, metadata.brokers.size)
-    const own = metadataReplicaId(nodeId, holder.rollback.voterId ?? holder.directoryId)
     const isWhole =
       log.endOffset > 0 && !log.damage && !holder.lossOf(METADATA_LOG) && !holder.rollback.isPending
-    const isGrowing = isWhole && firstVoters(own, members, true).version > version
+    const isGrowing = isWhole && firstVoters(replicaIdOf(nodeId, holder), members, true).version > version
     requireFittingFolders({ ...node, directories }, holder.root, isGrowing)
     if (quorum) requireOwnFolders({ metadata, directories, controller: { nodeId } })
   })
@@ -69,7 +67,8 @@ export async function requireKnownLevel(place: Place, root: string, levels = OWN
   const owner = await findOwner(place.disk, root)
   if (owner.kind !== 'loggerhead') return
   await readDirectories(place, [{ root, identity: owner.identity }], true, async ([directory]) => {
-    if (directory!.holds(METADATA_LOG)) requireFit(levels, (await readMetadata(directory!, true)).metadata)
+    if (directory!.holds(METADATA_LOG))
+      await readMetadata(directory!, { nodeId: owner.identity.nodeId, levels, toleratesDamage: true })
   })
 }
 
@@ -101,23 +100,37 @@ async function hideUnneededJournal(overlay: Disk, root: string): Promise<void> {
 }
 
 /**
- * Replays the whole metadata log. A killed node does not know that its newest records are committed, and one
- * of them may have raised the feature level.
+ * Replays the whole metadata log, and rejects if this build does not support its feature level. A killed node
+ * does not know that its newest records are committed, and one of them may have raised the level.
  */
 async function readMetadata(
   holder: LogDirectory,
-  toleratesDamage: boolean,
+  { nodeId, levels, toleratesDamage }: { nodeId: number; levels: LevelRange; toleratesDamage: boolean },
 ): Promise<{ metadata: Metadata; log: PartitionLog }> {
   const log = await holder.openLog(METADATA_LOG, METADATA_TOPIC, KEEP_EVERYTHING)
   const metadata = new Metadata()
+  let isComplete = false
   try {
     await readChanges(log, (changes, place) => {
-      for (const change of changes) metadata.replay(change)
+      metadata.replayAll(changes)
       metadata.place = place
     })
+    isComplete = metadata.place !== undefined && !isCatchingUp(nodeId, holder, metadata)
   } catch (error) {
     const isDamage = error instanceof CorruptionError || error instanceof KafkaError
     if (!isDamage || !toleratesDamage) throw error
   }
+  requireFit(levels, metadata, { isComplete })
   return { metadata, log }
+}
+
+/** Returns whether a new node may have only the beginning of the metadata log. */
+function isCatchingUp(nodeId: number, holder: LogDirectory, metadata: Metadata): boolean {
+  const { voters } = holder.hardStateOf(METADATA_LOG)
+  const id = replicaIdOf(nodeId, holder)
+  return voters.learners.includes(id) && !hasItsPlace({ id, voters }, metadata)
+}
+
+function replicaIdOf(nodeId: number, holder: LogDirectory): string {
+  return metadataReplicaId(nodeId, holder.rollback.voterId ?? holder.directoryId)
 }

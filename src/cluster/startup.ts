@@ -19,10 +19,10 @@ import type { FirstLeaders } from './leadership/first-leaders.ts'
 import { prepareIdentity } from './membership/cluster-uuid.ts'
 import type { Quorum } from './membership/quorum.ts'
 import type { Registration } from './membership/registration.ts'
-import type { LevelRange } from './metadata/feature-level.ts'
+import { LEVEL_FEATURE, type LevelRange } from './metadata/feature-level.ts'
 import { findMetadataDirectory, startAll } from './metadata/metadata-folder.ts'
 import { METADATA_LOG, type Replay } from './metadata/metadata-log.ts'
-import { hasRole, NodeRole } from './metadata/metadata-records.ts'
+import { hasRole, type MetadataChange, NodeRole } from './metadata/metadata-records.ts'
 import type { Partitions } from './partitions/partitions.ts'
 import type { ProducerIds } from './partitions/producer-ids.ts'
 import { forgetCopy, protectOriginal } from './repair/copied-cluster.ts'
@@ -74,6 +74,7 @@ export async function startNode(node: StartingNode): Promise<void> {
     replay: node.replay,
     onReplaced: next => watchMetadata(node, next, opened),
   })
+  opened.log.preamble = () => (metadata.place === undefined ? [firstLevelChange(node)] : [])
   node.onMetadataOpen(opened)
   const { replica } = opened.log
   const isLate = !opened.knownTopics
@@ -100,6 +101,13 @@ export async function startNode(node: StartingNode): Promise<void> {
   await forgetCopy(directories)
   if (isLate) await openLate(node, holder)
   await node.lostReplicas?.start()
+}
+
+/** Returns the first record of new metadata. Without it, the next start would refuse the folder. */
+function firstLevelChange({ quorum, levels: { oldest, newest } }: StartingNode): MetadataChange {
+  // If a repair has emptied the log, the voters are not the first ones, and their version may be any number.
+  const level = Math.max(oldest, Math.min(quorum?.firstLevel ?? newest, newest))
+  return { type: 'featureLevel', name: LEVEL_FEATURE, level }
 }
 
 /** The settings that decide which folders a node can use. */

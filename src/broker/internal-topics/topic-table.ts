@@ -1,8 +1,7 @@
 /** All internal topics by name, and what follows from their descriptions for the cluster's partitions. */
 import { assert } from '../../base/assert.ts'
 import type { ClusterOptions } from '../../cluster/cluster-options.ts'
-import { reservedNameOf } from '../../cluster/controller/level-change.ts'
-import { OWN_LEVELS } from '../../cluster/metadata/feature-level.ts'
+import { reservedNameOf } from '../../cluster/controller/placement.ts'
 import { mayGrowWithVoters, SCHEMAS_TOPIC } from '../../protocol/internal/topic-names.ts'
 import type { Config } from '../settings/load.ts'
 import { BROKER_TOPICS, growsLikeOffsets } from './broker-topics.ts'
@@ -39,7 +38,7 @@ export function clusterTopicsOf(
     growingTopics: [...table.keys(), SCHEMAS_TOPIC].filter(
       name => mayGrowWithVoters(name) && (table.get(name)?.growsWithVoters ?? growsLikeOffsets)(config),
     ),
-    reservedTopics: new Map(topics.map(topic => [topic.name, OWN_LEVELS.oldest])),
+    reservedTopics: new Set(topics.map(({ name }) => name)),
   }
 }
 

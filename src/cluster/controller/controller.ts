@@ -65,7 +65,7 @@ export interface ControllerSettings {
   partitionsMax: number
   /** Returns whether a user gets only a share of these two limits. */
   hasShare?: (user: Owner) => boolean
-  reservedTopics?: ReadonlyMap<string, number> | undefined
+  reservedTopics?: ReadonlySet<string> | undefined
 }
 
 /** The brokers that can get new replicas. At least one can be reached: this one. */

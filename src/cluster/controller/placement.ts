@@ -141,6 +141,11 @@ export function directoriesOf(metadata: Metadata): (nodeId: number) => string {
   }
 }
 
+/** Returns the key of a topic in a table of reserved names. A key that ends with a dot is a prefix. */
+export function reservedNameOf(topic: string, reserved: ReadonlyMap<string, unknown>): string {
+  return reserved.has(topic) ? topic : topic.slice(0, topic.indexOf('.') + 1)
+}
+
 /** Returns how a partition records who has chosen its brokers. */
 export function placerOf(isByPerson: boolean): number {
   return isByPerson ? PlacedBy.PERSON : PlacedBy.CLUSTER

@@ -10,7 +10,7 @@ export interface PeerLevels {
   /** The levels that its build supports. */
   readonly oldestLevel: number
   readonly newestLevel: number
-  /** The level of its cluster, or 0 if it does not know any metadata yet. */
+  /** The level of its cluster, or 0 if it has not replayed that far yet. */
   readonly clusterLevel: number
 }
 
@@ -26,6 +26,6 @@ export function findLevelFault(broker: PeerLevels, other: PeerLevels): string | 
     return `its version of Loggerhead is too old: it supports feature levels up to ${newest}, and the cluster needs ${needed}. Start a newer version, as on the other brokers`
   }
   if (level > 0 && level < oldest)
-    return `its version of Loggerhead is too new: it supports feature levels from ${oldest} on, and the cluster has ${level}. Start the version of the other brokers, and run: loggerhead cluster upgrade. Then start the new one`
+    return `its version of Loggerhead is too new: it supports feature levels from ${oldest} on, and the cluster has ${level}. Start a version that supports both levels, and run: loggerhead cluster upgrade. Then start the new one`
   return null
 }

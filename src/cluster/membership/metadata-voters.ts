@@ -274,7 +274,7 @@ export function quorumChange(value: PartitionImage): MetadataChange {
 }
 
 /** Returns whether a replica of the metadata log votes, or is meant only to observe. */
-export function hasItsPlace({ id, voters }: Replica, { quorum }: Metadata): boolean {
+export function hasItsPlace({ id, voters }: Pick<Replica, 'id' | 'voters'>, { quorum }: Metadata): boolean {
   return voters.members.includes(id) || (quorum?.observers.some(one => nameOf(one) === id) ?? false)
 }
 

@@ -13,7 +13,7 @@ import { ZERO_UUID } from '../../protocol/schema.ts'
 import { newUuid } from '../../protocol/uuid.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { Location } from '../controller/placement.ts'
-import { LEVEL_FEATURE, type LevelRange, levelsOf, registeredLevels } from '../metadata/feature-level.ts'
+import { type LevelRange, levelsOf, registeredLevels } from '../metadata/feature-level.ts'
 import { isRemoved, type Metadata } from '../metadata/metadata.ts'
 import type { BrokerImage, MetadataChange } from '../metadata/metadata-records.ts'
 import { withStoreMarks } from './cluster-store.ts'
@@ -143,36 +143,25 @@ export class Registration {
     const mayRegister = (id: number) => !isRemoved(metadata, id) || (id === nodeId && quorum.votesAlone)
     const admitted = () => new Map([...all].filter(([id]) => mayRegister(id)))
     // If this broker is no longer the controller, the next one registers all.
-    change(() => withStoreMarks(metadata, registerBrokers(metadata, admitted(), quorum.firstLevel)))
+    change(() => withStoreMarks(metadata, registerBrokers(metadata, admitted())))
       .then(replaceLost)
       .catch(() => {})
   }
 
   /** Records how this broker registers itself, if that has changed. Called if it has no others. */
   async registerAlone(): Promise<void> {
-    const { metadata, nodeId, levels, logger, change } = this.#options
+    const { metadata, nodeId, logger, change } = this.#options
     const own = new Map([[nodeId, this.image]])
-    await change(() => registerBrokers(metadata, own, levels.newest)).catch(error => {
+    await change(() => registerBrokers(metadata, own)).catch(error => {
       const text = `the metadata still has the old addresses of this broker: ${String(error)}`
       logger.warn({ event: 'registration-failed', error: String(error) }, text)
     })
   }
 }
 
-/**
- * Returns the changes that register some brokers. Brokers that are registered like this already need none.
- *
- * These changes are the first ones of new metadata. So they also set the feature level to `firstLevel`.
- * Later, only a person raises it.
- */
-function registerBrokers(
-  metadata: Metadata,
-  brokers: ReadonlyMap<number, BrokerImage>,
-  firstLevel: number,
-): MetadataChange[] {
+/** Returns the changes that register some brokers. Those that are registered like this already need none. */
+function registerBrokers(metadata: Metadata, brokers: ReadonlyMap<number, BrokerImage>): MetadataChange[] {
   const changes: MetadataChange[] = []
-  if (metadata.place === undefined && firstLevel > metadata.featureLevel)
-    changes.push({ type: 'featureLevel', name: LEVEL_FEATURE, level: firstLevel })
   for (const [nodeId, image] of brokers) {
     const known = metadata.findBroker(nodeId)
     // An operator may have announced the address that the next process of this node will have.

@@ -1,18 +1,18 @@
 /** Tests clusters of two builds, with whole brokers in virtual time. */
 import { expect, test } from 'vitest'
 import { entriesOf } from '../../../test/simulation/replica-watch.ts'
+import { NEXT_BUILD, NEXT_LEVEL } from '../../../test/support/other-builds.ts'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import { AlterPartitionReassignments } from '../../protocol/messages/alter-partition-reassignments.ts'
 import { ApiVersions } from '../../protocol/messages/api-versions.ts'
 import { UpdateFeatures } from '../../protocol/messages/update-features.ts'
 import { buildBatch } from '../../protocol/record.ts'
-import { LEVEL_FEATURE, OWN_LEVELS } from '../metadata/feature-level.ts'
+import { LEVEL_FEATURE, NEWEST_LEVEL, OWN_LEVELS } from '../metadata/feature-level.ts'
 
 const NODES = [1, 2, 3]
-const OLD = { oldest: 1, newest: 1 }
 
+const onAll = (level: number) => NODES.map(() => level)
 const nodeOn = (cluster: SimulatedCluster, id: number) => cluster.brokers.get(id)!.context.cluster
 const levelsOf = (cluster: SimulatedCluster) =>
   Array.from(cluster.brokers.values(), ({ context }) => context.cluster.metadata.featureLevel)
@@ -61,104 +61,80 @@ function write(cluster: SimulatedCluster) {
 }
 
 test('a cluster is upgraded one broker after another, and one goes back, without losing a record', () =>
-  SimulatedCluster.play(
-    async cluster => {
-      await cluster.createTopic('t', [NODES])
-      const end = write(cluster)
-      for (const id of NODES) await restart(cluster, id, OWN_LEVELS)
-      expect(levelsOf(cluster)).toEqual([1, 1, 1])
+  SimulatedCluster.play(async cluster => {
+    await cluster.createTopic('t', [NODES])
+    const end = write(cluster)
+    for (const id of NODES) await restart(cluster, id, NEXT_BUILD)
+    expect(levelsOf(cluster)).toEqual(onAll(NEWEST_LEVEL))
 
-      await restart(cluster, 2, OLD)
-      expect(await raise(cluster, 2)).toMatchObject({
-        errorCode: ErrorCode.INVALID_UPDATE_VERSION,
-        errorMessage: expect.stringContaining('broker 2 (up to 1)'),
-      })
-      await stop(cluster, 2)
-      expect(await raise(cluster, 2)).toMatchObject({ errorCode: ErrorCode.INVALID_UPDATE_VERSION })
-      cluster.levels = OWN_LEVELS
-      await cluster.start(2)
+    await restart(cluster, 2, OWN_LEVELS)
+    expect(await raise(cluster, NEXT_LEVEL)).toMatchObject({
+      errorCode: ErrorCode.INVALID_UPDATE_VERSION,
+      errorMessage: expect.stringContaining(`broker 2 (up to ${NEWEST_LEVEL})`),
+    })
+    await stop(cluster, 2)
+    expect(await raise(cluster, NEXT_LEVEL)).toMatchObject({ errorCode: ErrorCode.INVALID_UPDATE_VERSION })
+    cluster.levels = NEXT_BUILD
+    await cluster.start(2)
 
-      expect(await raise(cluster, 2, true)).toMatchObject({ errorCode: ErrorCode.NONE })
-      expect(levelsOf(cluster)).toEqual([1, 1, 1])
-      expect(await raise(cluster, 2)).toMatchObject({ errorCode: ErrorCode.NONE })
-      expect(levelsOf(cluster)).toEqual([2, 2, 2])
-      expect(await raise(cluster, 1)).toMatchObject({ errorCode: ErrorCode.INVALID_UPDATE_VERSION })
+    expect(await raise(cluster, NEXT_LEVEL, true)).toMatchObject({ errorCode: ErrorCode.NONE })
+    expect(levelsOf(cluster)).toEqual(onAll(NEWEST_LEVEL))
+    expect(await raise(cluster, NEXT_LEVEL)).toMatchObject({ errorCode: ErrorCode.NONE })
+    expect(levelsOf(cluster)).toEqual(onAll(NEXT_LEVEL))
+    expect(await raise(cluster, NEWEST_LEVEL)).toMatchObject({ errorCode: ErrorCode.INVALID_UPDATE_VERSION })
 
-      const acknowledged = await end()
-      expect(acknowledged.length).toBeGreaterThan(50)
-      for (const id of NODES) {
-        const partition = nodeOn(cluster, id).partitions.find('t', 0)!
-        await cluster.until(() => partition.log.committedEnd >= acknowledged.length)
-        const values = (await entriesOf(partition)).map(({ value }) => value)
-        expect(values).toEqual(expect.arrayContaining(acknowledged))
-      }
-    },
-    {},
-    1,
-    OLD,
-  ))
+    const acknowledged = await end()
+    expect(acknowledged.length).toBeGreaterThan(50)
+    for (const id of NODES) {
+      const partition = nodeOn(cluster, id).partitions.find('t', 0)!
+      await cluster.until(() => partition.log.committedEnd >= acknowledged.length)
+      const values = (await entriesOf(partition)).map(({ value }) => value)
+      expect(values).toEqual(expect.arrayContaining(acknowledged))
+    }
+  }))
 
 test('what needs a higher level is refused until the level is raised, on all nodes at once', () =>
-  SimulatedCluster.play(
-    async cluster => {
-      await cluster.createTopic('t', [[1]])
-      const topics = [{ name: 't', partitions: [{ partitionIndex: 0, replicas: [2] }] }]
-      const move = async () => {
-        const answer = await cluster.ask(1, AlterPartitionReassignments, { topics, timeoutMs: 1_000 })
-        return answer.responses[0]!.partitions[0]!
-      }
-      const finalized = () =>
-        Promise.all(
-          NODES.map(async id => {
-            const software = { clientSoftwareName: 'test', clientSoftwareVersion: '1' }
-            const { finalizedFeatures } = await cluster.ask(id, ApiVersions, software)
-            return finalizedFeatures.find(({ name }) => name === LEVEL_FEATURE)?.maxVersionLevel
-          }),
-        )
-      for (const id of NODES) await restart(cluster, id, OWN_LEVELS)
-      expect(await move()).toMatchObject({
-        errorCode: ErrorCode.UNSUPPORTED_VERSION,
-        errorMessage: expect.stringContaining('loggerhead cluster upgrade'),
-      })
-      expect(await finalized()).toEqual([1, 1, 1])
-      expect(await raise(cluster, 2)).toMatchObject({ errorCode: ErrorCode.NONE })
-      expect(await finalized()).toEqual([2, 2, 2])
-      expect(await move()).toMatchObject({ errorCode: ErrorCode.NONE })
-      await cluster.until(() => nodeOn(cluster, 2).partitions.find('t', 0) !== undefined)
-    },
-    {},
-    1,
-    OLD,
-  ))
+  SimulatedCluster.play(async cluster => {
+    const useOn = (id: number) => () => nodeOn(cluster, id).metadata.requireLevel(NEXT_LEVEL)
+    const finalized = () =>
+      Promise.all(
+        NODES.map(async id => {
+          const software = { clientSoftwareName: 'test', clientSoftwareVersion: '1' }
+          const { finalizedFeatures } = await cluster.ask(id, ApiVersions, software)
+          return finalizedFeatures.find(({ name }) => name === LEVEL_FEATURE)?.maxVersionLevel
+        }),
+      )
+    for (const id of NODES) await restart(cluster, id, NEXT_BUILD)
+    for (const id of NODES) expect(useOn(id)).toThrow('loggerhead cluster upgrade')
+    expect(await finalized()).toEqual(onAll(NEWEST_LEVEL))
+    expect(await raise(cluster, NEXT_LEVEL)).toMatchObject({ errorCode: ErrorCode.NONE })
+    expect(await finalized()).toEqual(onAll(NEXT_LEVEL))
+    for (const id of NODES) expect(useOn(id)).not.toThrow()
+  }))
 
 test('a build that is too old for the cluster does not start, and changes no file', () =>
-  SimulatedCluster.play(async cluster => {
+  SimulatedCluster.playOn({ brokers: 3, levels: NEXT_BUILD }, async cluster => {
     await cluster.createTopic('t', [NODES])
     await stop(cluster, 3)
     const changed: string[] = []
     cluster.hosts.get(3)!.beforeChange = path => changed.push(path)
-    cluster.levels = OLD
+    cluster.levels = OWN_LEVELS
     await expect(cluster.start(3)).rejects.toThrow(/too old.* newer version/)
     expect(changed.filter(path => path !== '/data')).toEqual([])
   }))
 
 test('a broker that was down when the level was raised learns it from the others', () =>
-  SimulatedCluster.play(
-    async cluster => {
-      for (const id of NODES) await restart(cluster, id, OWN_LEVELS)
-      await stop(cluster, 3)
-      expect(await raise(cluster, 2)).toMatchObject({ errorCode: ErrorCode.NONE })
-      cluster.levels = OLD
-      await expect(cluster.start(3)).rejects.toThrow(/cannot join.* too old.* newer version/)
-      cluster.hosts.get(3)!.kill()
-      cluster.levels = OWN_LEVELS
-      await cluster.start(3)
-      expect(levelsOf(cluster)).toEqual([2, 2, 2])
-    },
-    {},
-    1,
-    OLD,
-  ))
+  SimulatedCluster.play(async cluster => {
+    for (const id of NODES) await restart(cluster, id, NEXT_BUILD)
+    await stop(cluster, 3)
+    expect(await raise(cluster, NEXT_LEVEL)).toMatchObject({ errorCode: ErrorCode.NONE })
+    cluster.levels = OWN_LEVELS
+    await expect(cluster.start(3)).rejects.toThrow(/cannot join.* too old.* newer version/)
+    cluster.hosts.get(3)!.kill()
+    cluster.levels = NEXT_BUILD
+    await cluster.start(3)
+    expect(levelsOf(cluster)).toEqual(onAll(NEXT_LEVEL))
+  }))
 
 test('a new cluster of two builds begins with the level that both know', () =>
   SimulatedCluster.play(async cluster => {
@@ -167,9 +143,9 @@ test('a new cluster of two builds begins with the level that both know', () =>
       cluster.hosts.get(id)!.disk = new MemoryDisk()
     }
     const starting = NODES.map(id => {
-      cluster.levels = id === 3 ? OLD : OWN_LEVELS
+      cluster.levels = id === 3 ? OWN_LEVELS : NEXT_BUILD
       return cluster.start(id)
     })
     await Promise.all(starting)
-    expect(levelsOf(cluster)).toEqual([1, 1, 1])
+    expect(levelsOf(cluster)).toEqual(onAll(NEWEST_LEVEL))
   }))

@@ -55,6 +55,8 @@ export class MetadataLog {
   #waiting: { end: number; promise: PromiseWithResolvers<void> }[] = []
   /** Called if a committed record cannot be replayed. This broker must not continue then. */
   onFailure: (error: Error) => void = () => {}
+  /** Returns the changes with which the next batch must begin, whatever else it has. */
+  preamble: () => readonly MetadataChange[] = () => []
   /**
    * Totals since startup, for metrics. `commitMs` is the total time in milliseconds until batches were
    * durable, and `commitMsMax` is the longest time for one batch.
@@ -173,7 +175,8 @@ export class MetadataLog {
   }
 
   /** Appends changes, and waits until they are replayed. What follows from them may still be in progress. */
-  async #append(changes: readonly MetadataChange[]): Promise<{ done: Promise<void> | undefined }> {
+  async #append(decided: readonly MetadataChange[]): Promise<{ done: Promise<void> | undefined }> {
+    const changes = this.preamble().concat(decided)
     const timestamp = this.#clock.wall()
     const records = changes.map(change => ({ ...encodeChange(change), timestamp }))
     const { baseOffset, flight } = this.#replica.append(buildBatch(records))
