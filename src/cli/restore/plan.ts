@@ -80,15 +80,17 @@ export async function planRestore(options: PlanOptions, ownIds: ReadonlySet<stri
   const isNamed = ({ name, topicId }: Pick<StoredTopic, 'name' | 'topicId'>) =>
     words.some(word => word === topicId || topicPrefix(word, topicId) === topicPrefix(name, topicId))
   const isWanted = (topic: SavedTopic) => words.length === 0 || isNamed(topic)
-  const clusters = isCopy ? [] : await findClusters(options, ownIds, report)
+  const listed = isCopy ? [] : (await listSnapshots(source)).filter(({ kind }) => kind === 'cluster')
+  const candidates = listed.filter(({ timeMs }) => timeMs < (options.beforeMs ?? Infinity))
+  const clusters = isCopy ? [] : await findClusters(candidates, options, ownIds, report)
   const newest = chooseSnapshot(
     clusters.filter(one => words.length === 0 || one.topics.some(isNamed)),
     options,
   )
   const all = await listTopics(source)
   const deleted = all.filter(one => !isCopy && isNamed(one) && !ownIds.has(one.topicId))
-  const snapshot = newest ?? (await findBeforeDeletion(deleted, options, report))
-  if (snapshot) await requireUnambiguousTime(snapshot, options)
+  const snapshot = newest ?? (await findBeforeDeletion(deleted, candidates, options, report))
+  if (snapshot) requireUnambiguousTime(snapshot, listed, options)
   const saved = new Map(snapshot?.topics.filter(isWanted).map(topic => [topic.topicId, topic]))
   const foreignIds = new Set(clusters.flatMap(one => (one === snapshot ? [] : idsOf(one))))
   const found = new Map<string, PlannedTopic>()
@@ -132,14 +134,18 @@ export async function planRestore(options: PlanOptions, ownIds: ReadonlySet<stri
 }
 
 /** Returns the newest snapshot of each other cluster, or for one of them the snapshot that the user names. */
-async function findClusters(options: PlanOptions, ownIds: ReadonlySet<string>, report: Report) {
+async function findClusters(
+  candidates: readonly SnapshotObject[],
+  options: PlanOptions,
+  ownIds: ReadonlySet<string>,
+  report: Report,
+) {
   const { source, snapshot: wanted } = options
-  const all = await listCandidates(options)
-  const named = all.find(({ name }) => name === wanted)
+  const named = candidates.find(({ name }) => name === wanted)
   if (wanted !== undefined && !named) throw new InputError(`${source.url} has no snapshot ${wanted}`)
   const clusters: Snapshot[] = []
   const seen = new Set(ownIds)
-  for (const object of named ? [named, ...all] : all) {
+  for (const object of named ? [named, ...candidates] : candidates) {
     if (seen.has(object.clusterUuid)) continue
     try {
       const snapshot = { ...(await readSnapshot(source, object.name)), ...object }
@@ -160,10 +166,15 @@ async function findClusters(options: PlanOptions, ownIds: ReadonlySet<string>, r
  * Returns the newest of the snapshots that have most of these topics, reduced to them and their groups. The
  * deletion of a topic also deletes the positions in it, and a group without one would skip its records.
  */
-async function findBeforeDeletion(deleted: readonly StoredTopic[], options: PlanOptions, report: Report) {
+async function findBeforeDeletion(
+  deleted: readonly StoredTopic[],
+  candidates: readonly SnapshotObject[],
+  options: PlanOptions,
+  report: Report,
+) {
   const ids = new Set(deleted.map(({ topicId }) => topicId))
   let best: Snapshot | undefined
-  for (const object of ids.size > 0 ? await listCandidates(options) : []) {
+  for (const object of ids.size > 0 ? candidates : []) {
     try {
       const snapshot = await readSnapshot(options.source, object.name)
       const topics = snapshot.topics.filter(({ topicId }) => ids.has(topicId))
@@ -178,14 +189,14 @@ async function findBeforeDeletion(deleted: readonly StoredTopic[], options: Plan
   return best
 }
 
-async function listCandidates({ source, beforeMs = Infinity }: PlanOptions): Promise<SnapshotObject[]> {
-  return (await listSnapshots(source)).filter(({ kind, timeMs }) => kind === 'cluster' && timeMs < beforeMs)
-}
-
 /** If an older snapshot has a later time, nothing tells which of the two clocks was wrong. */
-async function requireUnambiguousTime(chosen: Snapshot, { source, beforeMs, snapshot }: PlanOptions) {
+function requireUnambiguousTime(
+  chosen: Snapshot,
+  listed: readonly SnapshotObject[],
+  { beforeMs, snapshot }: PlanOptions,
+) {
   if (beforeMs === undefined || snapshot !== undefined) return
-  const own = (await listCandidates({ source })).filter(one => one.clusterUuid === chosen.clusterUuid)
+  const own = listed.filter(({ clusterUuid }) => clusterUuid === chosen.clusterUuid)
   if (!own.some(({ version, timeMs }) => version < chosen.version && timeMs >= beforeMs)) return
   const lines = own.filter(({ timeMs }) => timeMs < beforeMs).map(({ name }) => `\n  --snapshot ${name}`)
   throw new InputError(
