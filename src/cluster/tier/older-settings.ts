@@ -48,10 +48,10 @@ export function requireRetention(
 }
 
 /**
- * Throws if another cluster has uploaded a partition that is not tiered here. If it has deleted these uploads
- * again, returns a sentence about them instead. Returns '' if there are none.
+ * Returns the outcome of an adoption for a partition that is not tiered here: '' if no other cluster has
+ * uploaded it, or how to get back uploads that were deleted. Throws if the bucket has live ones.
  */
-export async function requireNoUploads(
+export async function untieredOutcome(
   { metadata }: TieredCluster,
   partition: Partition,
   archive: Archive,

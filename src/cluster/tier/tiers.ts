@@ -17,7 +17,7 @@ import type { Partition } from '../partitions/partition.ts'
 import type { PartitionTier } from '../partitions/partition-tier.ts'
 import type { TieredReplica } from '../partitions/remote-reader.ts'
 import { type AdoptionOptions, admitIfComplete, adopt } from './adoption.ts'
-import { requireNoUploads } from './older-settings.ts'
+import { untieredOutcome } from './older-settings.ts'
 import { Purges } from './purges.ts'
 import { Rewriter } from './rewriter.ts'
 import { RoundSlots } from './round-slots.ts'
@@ -97,7 +97,7 @@ export class Tiers {
   /** Lets a partition that this broker leads continue what the bucket has; see `adoption`. */
   async adopt(partition: Partition, options: AdoptionOptions): Promise<string> {
     partition.log.requireUsable()
-    if (!partition.tier) return requireNoUploads(this.#context.cluster, partition, this.archiveOf(partition))
+    if (!partition.tier) return untieredOutcome(this.#context.cluster, partition, this.archiveOf(partition))
     if (partition.tier.isReadOnly) return 'it does not upload'
     const outcome = await adopt(this.#context, partition, this.archiveOf(partition), options)
     this.#led.delete(partition) // its problem and its back-off are over
