@@ -5,14 +5,15 @@
  * refuse those of their owner. The partitions get their settings through `TopicProtection`, so this holds
  * whichever API, import or earlier build has stored a setting.
  */
+
 import { ACCEPTED_LOSS } from '../../cluster/partitions/loss-record.ts'
 import type { TopicSettings } from '../../cluster/partitions/partitions.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { SCHEMAS_TOPIC, SCHEMAS_TOPIC_CONFIGS } from '../../protocol/internal/topic-names.ts'
+import { LONG_MAX } from '../../storage/log/log-settings.ts'
 import type { PartitionSettings } from '../settings/followers.ts'
 import type { Config } from '../settings/load.ts'
 import { isSchemaSetting } from '../settings/schema-settings.ts'
-import { LONG_MAX } from '../settings/setting.ts'
 import type { TopicOverrides } from '../settings/topic-settings.ts'
 import { configsOf, findInternal, type TopicTable } from './topic-table.ts'
 

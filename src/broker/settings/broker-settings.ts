@@ -6,23 +6,14 @@
  * All names and most defaults are the same as in Kafka. If a default differs, `kafka:` contains Kafka's
  * default. When a setting from `ignored-settings.ts` gets an effect, it must move here and needs a `doc`.
  */
+
 import { assert } from '../../base/assert.ts'
+import { LONG_MAX } from '../../storage/log/log-settings.ts'
 import { authorizerSettings } from './authorizer-settings.ts'
 import { plannedSettings, unneededSettings } from './ignored-settings.ts'
 import { loggerheadSettings } from './loggerhead-settings.ts'
 import { protocolSettings } from './protocol-settings.ts'
-import {
-  boolean,
-  double,
-  int,
-  LONG_MAX,
-  list,
-  long,
-  password,
-  type Setting,
-  short,
-  string,
-} from './setting.ts'
+import { boolean, double, int, list, long, password, type Setting, short, string } from './setting.ts'
 import { storeSettings } from './tiering/store-settings.ts'
 import { tierSettings } from './tiering/tier-settings.ts'
 import { tlsSettings } from './tls-settings.ts'

@@ -9,8 +9,10 @@
  * under an empty name. They are read from the metadata each time, so there is no copy that could be outdated.
  * A stored value is ignored if this version of Loggerhead does not allow it.
  */
+
 import type { Logger } from '../../base/logger.ts'
 import { ConfigResource, type Metadata } from '../../cluster/metadata/metadata.ts'
+import { LONG_MAX } from '../../storage/log/log-settings.ts'
 import {
   type EffectiveName,
   type SettingsReader,
@@ -20,7 +22,7 @@ import {
 } from './broker-settings.ts'
 import { findMeantSetting, namesFor, withoutListener } from './listener-settings.ts'
 import type { Config } from './load.ts'
-import { LONG_MAX, long, type Parsed, type Setting } from './setting.ts'
+import { long, type Parsed, type Setting } from './setting.ts'
 import { type TopicOverrides, whyIgnored } from './topic-settings.ts'
 
 const anyRate = long(LONG_MAX, { min: 0, dynamic: true })

@@ -7,7 +7,9 @@
  * them, each with the setting, its value, its source and the allowed values. This file reads no files or
  * environment variables itself, but gets their contents from the caller.
  */
+
 import { suggestion } from '../../base/did-you-mean.ts'
+import { LONG_MAX } from '../../storage/log/log-settings.ts'
 import {
   type EffectiveName,
   type SettingsReader,
@@ -40,7 +42,7 @@ import {
 } from './quorum.ts'
 import { certificateProblems } from './security/certificate-sources.ts'
 import { findHalfKey, idleSecurityWarnings } from './security/idle-settings.ts'
-import { LONG_MAX, type Setting, SettingError } from './setting.ts'
+import { type Setting, SettingError } from './setting.ts'
 import { storeProblems, storeWarnings } from './tiering/store-checks.ts'
 import { withStoreSynonyms } from './tiering/store-synonyms.ts'
 import { findTierDefaultProblems } from './tiering/topic-rules.ts'

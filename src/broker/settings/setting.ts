@@ -72,9 +72,6 @@ export class SettingError extends Error {
   }
 }
 
-/** The value that Kafka uses for "no limit". */
-export const LONG_MAX = '9223372036854775807'
-
 interface Rules {
   /** Kafka's default, if Loggerhead has another one. */
   kafka?: string | number | boolean | null

@@ -14,6 +14,7 @@ import { Compression } from '../../protocol/compression.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { GROUP_TOPIC, SCHEMAS_TOPIC, TRANSACTION_TOPIC } from '../../protocol/internal/topic-names.ts'
 import type { LogSettings, TierSettings } from '../../storage/log/log-settings.ts'
+import { LONG_MAX } from '../../storage/log/log-settings.ts'
 import {
   kafkaSettings,
   type SettingsReader,
@@ -24,7 +25,7 @@ import {
 import { plannedSettings, unneededSettings } from './ignored-settings.ts'
 import { loggerheadSettings } from './loggerhead-settings.ts'
 import { isSchemaSetting, schemaSettings } from './schema-settings.ts'
-import { boolean, LONG_MAX, list, long, refusalOf, type Setting } from './setting.ts'
+import { boolean, list, long, refusalOf, type Setting } from './setting.ts'
 import { isSourceSetting, sourceSettings } from './tiering/source-settings.ts'
 
 export interface TopicSetting<T = unknown> {

@@ -91,3 +91,6 @@ function longerRetention(a: TierSettings['local'], b: TierSettings['local']): Ti
     retentionBytes: larger(a.retentionBytes, b.retentionBytes),
   }
 }
+
+/** The value that Kafka uses for "no limit". */
+export const LONG_MAX = '9223372036854775807'

@@ -2,7 +2,7 @@
  * The topic settings that decide which records of a bucket are deleted. Each manifest has the values in
  * force, because a restored cluster may have older settings, or brokers with other defaults. Pure.
  */
-import type { LogSettings } from '../log/log-settings.ts'
+import { LONG_MAX, type LogSettings } from '../log/log-settings.ts'
 
 /** Values by the names of Kafka's topic settings. */
 export type RetentionConfigs = Readonly<Record<string, string>>
@@ -18,10 +18,9 @@ const LIMITS = {
   delete: ['retention.ms', 'retention.bytes'],
   compact: ['delete.retention.ms', 'min.compaction.lag.ms'],
 }
-const INT64_MAX = '9223372036854775807'
 
 export function retentionConfigsOf(settings: LogSettings): RetentionConfigs {
-  const text = (limit: number) => (Number.isSafeInteger(limit) ? String(limit) : INT64_MAX)
+  const text = (limit: number) => (Number.isSafeInteger(limit) ? String(limit) : LONG_MAX)
   return {
     'cleanup.policy': [settings.isCompacted && 'compact', settings.isDeleted && 'delete']
       .filter(Boolean)

@@ -1,5 +1,6 @@
 /** The broker settings that say when records go to the bucket, and when they leave the disk (KIP-405). */
-import { boolean, int, LONG_MAX, long } from '../setting.ts'
+import { LONG_MAX } from '../../../storage/log/log-settings.ts'
+import { boolean, int, long } from '../setting.ts'
 
 export const tierSettings = {
   'log.local.retention.bytes': long(-2, {
