@@ -283,16 +283,17 @@ class Append {
   }
 
   #append(partition: Partition, batch: Buffer, budget: ProduceBudget | undefined): Promise<void> | undefined {
-    const { ref, session } = this.#context
+    const { broker, ref, session } = this.#context
     // A service may tie a batch to a leader epoch. Other clients write anything into that field.
     const epoch =
       session.listenerName === SERVICE_LISTENER && batch.length >= BATCH_HEADER_BYTES
         ? leaderEpochOf(batch, 0)
         : -1
-    const answer = partition.append(batch, ref, this.#request.acks, epoch, budget, this.#valueRefusal)
+    const now = broker.clock.wall()
+    const answer = partition.append(batch, ref, this.#request.acks, epoch, budget, this.#valueRefusal, now)
     // The count is read now, because the memory of the batch may be reused before a promise resolves.
     const count = recordCountOf(batch, 0)
-    warnIfOld(partition, batch, this.#context)
+    warnIfOld(partition, batch, now, this.#context)
     if (isPromise(answer)) return answer.then(this.#appended.bind(this, partition, batch.length, count))
     return this.#appended(partition, batch.length, count, answer)
   }
@@ -381,11 +382,16 @@ function requireRoom(partition: Partition, { broker }: HandlerContext): string |
 const OLD_MS_MIN = 3_600_000
 
 /** Retention goes by the producers' timestamps, so a wrong clock or a backfill can lose records at once. */
-function warnIfOld({ topic, log, rules }: Partition, batch: Buffer, context: HandlerContext): void {
+function warnIfOld(
+  { topic, log, rules }: Partition,
+  batch: Buffer,
+  now: number,
+  context: HandlerContext,
+): void {
   const { isDeleted, retentionMs } = log.settings
   if (!isDeleted || retentionMs < 0 || rules.stampsAppendTime) return
   const timestampMs = maxTimestampOf(batch, 0)
-  const ageMs = context.broker.clock.wall() - timestampMs
+  const ageMs = now - timestampMs
   if (timestampMs < 0 || ageMs < OLD_MS_MIN || ageMs < retentionMs / 2) return
   const fields = { event: 'old-timestamps', topic, ageMs, client: context.session.clientHost }
   const text = `${fields.client} sends records to ${topic} that have used up over half of retention.ms=${retentionMs} already. Correct their timestamps, raise retention.ms, or set message.timestamp.type=LogAppendTime`

@@ -249,6 +249,7 @@ export class Partition {
     epoch = -1,
     budget?: ProduceBudget,
     valueRefusal?: string,
+    now = this.#clock.wall(),
   ): AppendResponse | Promise<AppendResponse> {
     const { log } = this
     const rules = valueRefusal ? { ...this.rules, valueRefusal } : this.rules
@@ -258,7 +259,6 @@ export class Partition {
     this.tier?.requireWritable()
     this.replica.requireServing() // only the leader's state of a producer may refuse or acknowledge a batch
     if (acks === ALL) this.replica.followers?.requireInSync(rules.minInsyncReplicas)
-    const now = this.#clock.wall()
     if (checkBatch(records, 0, records.length, rules) !== records.length) {
       throw new KafkaError('INVALID_RECORD', 'a partition must be sent exactly one record batch')
     }
@@ -326,7 +326,10 @@ export class Partition {
     }
   }
 
-  /** Throws the error of a batch, and remembers if its producer will send it again. */
+  /**
+   * Throws the error of a batch, and remembers if its producer will send it again. That cannot be left to the
+   * caller: by the time it sees a rejection, the next batch may have had its turn.
+   */
   #postpone(batch: Buffer, error: unknown): never {
     this.#postponed.note(this, batch, error)
     throw error
