@@ -1,8 +1,6 @@
 /**
  * Creates each kind of state in a broker or a cluster, as its clients would, and finds out later which of its
  * parts are there. The later broker may be another one, so a probe remembers nothing but `Scene.notes`.
- *
- * The file is long, because it has one entry for each kind.
  */
 import { S3 } from '@aws-sdk/client-s3'
 import { expect } from 'vitest'
