@@ -301,6 +301,7 @@ export class RaftNode {
 
   /** Notes that the numbered change, and all earlier ones, are durable. */
   persisted(change: number): Output | null {
+    invariant(change <= this.#changes, 'a change is made before it is durable')
     this.#persistedChanges = Math.max(this.#persistedChanges, change)
     while (this.#held.length > 0 && this.#held[0]!.change <= this.#persistedChanges) {
       this.#deliver(this.#held.shift()!.message)
@@ -373,6 +374,7 @@ export class RaftNode {
       this.#election = null
       this.#changeHardState({ vote: from })
     }
+    invariant(!isGranted || isPreVote || this.#hardState.vote === from, 'a granted vote is in the hard state')
     const { startOffset } = this.#log
     const term = isGranted ? request.term : this.term
     this.#send(from, { type: 'vote response', isPreVote, isGranted, startOffset }, term)
@@ -395,6 +397,7 @@ export class RaftNode {
   }
 
   #lead({ startOffset }: { readonly startOffset: number }): void {
+    invariant(this.#hardState.vote === this.id, 'a leader has voted for itself')
     const { endOffset } = this.#log
     this.#election = null
     this.#leader = this.id
@@ -604,7 +607,12 @@ export class RaftNode {
   }
 
   #changeHardState(change: Partial<HardState>): void {
-    this.#hardState = { ...this.#hardState, ...change }
+    const { term, vote, voters } = this.#hardState
+    const next = { ...this.#hardState, ...change }
+    invariant(next.term >= term, 'the term never goes back')
+    invariant(next.term > term || vote === null || next.vote === vote, 'a replica votes once in a term')
+    invariant(next.voters.version >= voters.version, 'the version of the voters never goes back')
+    this.#hardState = next
     this.#toDo().change = ++this.#changes
   }
 

@@ -17,6 +17,7 @@
  *
  * A replica without others has no network: its records are committed in the step in which they land.
  */
+import { invariant } from '../../base/assert.ts'
 import type { BufferRef } from '../../base/buffer-pool.ts'
 import { JUMPED_MIN } from '../../base/counter-jump.ts'
 import { type ErrorName, KafkaError } from '../../protocol/errors.ts'
@@ -26,7 +27,7 @@ import type { Appended, PartitionLog } from '../../storage/log/partition-log.ts'
 import type { LinkLoad } from '../links/outbox.ts'
 import type { Attachment } from '../links/peer-frame.ts'
 import { contradictsCommitted } from '../raft/log-matching.ts'
-import type { AppendRequest, Message, TermStart } from '../raft/message.ts'
+import type { Message, TermStart } from '../raft/message.ts'
 import type { Output } from '../raft/output.ts'
 import { RaftNode } from '../raft/raft-node.ts'
 import type { ReplicaId, Voters } from '../raft/voters.ts'
@@ -502,7 +503,10 @@ export class Replica {
       this.#tryAgain?.()
       return
     }
-    this.#carryOut(event(), received)
+    const { majorityEnd } = this.#group
+    const output = event()
+    invariant(this.#group.majorityEnd >= majorityEnd, 'the commit never goes back')
+    this.#carryOut(output, received)
     this.#settle()
   }
 
@@ -530,11 +534,13 @@ export class Replica {
 
   #carryOut(output: Output | null, received: Received | null): void {
     if (!output) return
+    invariant(!this.#waiting, 'events wait while the log is being changed')
     if (output.hasResigned) this.#refuseWaiters()
     if (output.truncateTo === null && output.resetTo === null) {
       this.#carryOutRest(output, received)
       return
     }
+    invariant(!this.isLeader && !this.#isServing, 'a leader resigns before it removes records')
     this.#waiting = []
     received?.ref?.retain()
     const { promise, resolve } = Promise.withResolvers<void>()
@@ -594,8 +600,10 @@ export class Replica {
 
   #carryOutRest(output: Output, received: Received | null): void {
     const { appendFrom, termStart, change, messages, deleteBelow, lagging } = output
-    if (appendFrom !== null)
-      appendReceived(this.log, received!.message as AppendRequest, received!.bytes, appendFrom, received!.ref)
+    if (appendFrom !== null) {
+      invariant(received?.message.type === 'append request', 'only an append brings records')
+      appendReceived(this.log, received.message, received.bytes, appendFrom, received.ref)
+    }
     if (termStart) {
       this.#termStart = termStart
       this.followers?.noteSent()
