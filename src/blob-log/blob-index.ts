@@ -9,6 +9,7 @@
  * Invariant: entries, counters and the applied offset change in one batch of the engine.
  */
 
+import { assert } from '../base/assert.ts'
 import type { TurnBudget } from '../base/clock.ts'
 import { CorruptionError } from '../base/disk.ts'
 import type { Semaphore } from '../base/semaphore.ts'
@@ -100,6 +101,7 @@ export class BlobIndex {
   }
 
   async apply({ entries, end }: CommittedPart): Promise<void> {
+    assert(end > this.applied, 'a part is applied once')
     const { state, partition, turnBudget } = this.#options
     const change: Change = { operations: [], entries: new Map(), liveBytes: new Map() }
     for (const [i, record] of entries.entries()) {

@@ -1,4 +1,5 @@
 /** Brings the stored state of a coordinator up to date with its log. */
+import { assert } from '../base/assert.ts'
 import type { LoggedEntry } from '../protocol/logged-entry.ts'
 import type { PartitionState } from '../storage/state/partition-state.ts'
 import type { CoordinatorLog } from './coordinator-log.ts'
@@ -39,6 +40,7 @@ export async function applyLog(
   for await (const entries of log.read(next)) {
     if (isStale()) return
     if (entries.length === 0) continue
+    assert(entries.at(-1)!.offset >= next, 'the applied offset never goes back')
     // The start of the log has moved while it was read. A tombstone may have been among the skipped records.
     if (next < log.startOffset && next < entries[0]!.offset) await store.clear()
     next = entries.at(-1)!.offset + 1

@@ -9,6 +9,7 @@
  *   none.
  * - A change takes effect when it is committed, on all brokers in the same order.
  */
+import { assert } from '../../base/assert.ts'
 import { type Clock, nextTurn } from '../../base/clock.ts'
 import { errorCodeOf } from '../../protocol/error-code-of.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
@@ -196,6 +197,7 @@ export class MetadataLog {
   ): Promise<void> {
     const { log } = this.#replica
     const end = () => Math.max(log.committedEnd, knownEnd)
+    assert(!this.#isReplaying, 'one replay runs at a time')
     this.#isReplaying = true
     try {
       while (this.#replayedEnd < end()) {
@@ -205,6 +207,7 @@ export class MetadataLog {
         }
         for (const ref of slice.refs) ref.release()
         if (slice.nextOffset === this.#replayedEnd) break
+        assert(slice.nextOffset > this.#replayedEnd, 'the replay never goes back')
         this.#replayedEnd = slice.nextOffset
         this.#wake()
       }

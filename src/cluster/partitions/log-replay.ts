@@ -4,6 +4,7 @@
  * Invariant: each record is applied once, after all earlier ones. If one cannot be read or applied, the
  * replay stays before it, and tries again with the next commit or caller.
  */
+import { assert } from '../../base/assert.ts'
 import { type Clock, nextTurn, type Timer } from '../../base/clock.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { isEnd, type LoggedRecord } from '../../protocol/logged-entry.ts'
@@ -84,6 +85,7 @@ export class LogReplay implements Replay {
       const { entries, end } = part
       if (this.#isClosed) return
       requireRecords(this.#appliedEnd)
+      assert(end > this.#appliedEnd, 'the replay never goes back')
       if ('applyPart' in apply) await apply.applyPart(part)
       else
         for (const entry of entries) {

@@ -20,6 +20,7 @@
  * - A change of retention or compaction becomes a version, so that a restored cluster learns of it.
  * - An idle partition causes no request but listings, and keeps no manifest in memory.
  */
+import { assert } from '../../base/assert.ts'
 import { isMissing } from '../../base/objects/object-store.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import type { Archive } from '../../storage/remote/archive.ts'
@@ -153,6 +154,8 @@ export class TierRound {
     this.#sweepAt = Math.min(sweepAt, this.#soon()) // a failure may leave orphans
     await draft.dropBelow(this.#tier.startOffset)
     await edit(draft)
+    assert(!base || draft.fields.startOffset >= base.startOffset, 'a round brings no deleted record back')
+    assert(!base || draft.fields.endOffset >= base.endOffset, 'a round never moves the end back')
     const isNew =
       draft.isChanged ||
       this.#needsVersion ||
@@ -307,8 +310,9 @@ export class TierRound {
       this.#sweepAt = clock.mono() + Math.min(hasWaiting ? settings.deleteDelayMs : DAY_MS, DAY_MS)
   }
 
-  async #deleteDropped({ dropped }: Manifest): Promise<void> {
-    const summary = this.#summary!
+  async #deleteDropped({ id, dropped }: Manifest): Promise<void> {
+    const summary = this.#summary
+    assert(summary?.id === id, 'the deletions are counted for this manifest')
     for (const one of dropped.slice(summary.deleted, summary.deleted + DELETES_PER_ROUND)) {
       if (!this.#dropped.isOver(one.name)) break
       await deleteDropped(this.#archive, one)

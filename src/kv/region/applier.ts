@@ -4,6 +4,7 @@
  * If the log no longer has the next command, or the engine was lost, the state first comes from a checkpoint
  * in the log.
  */
+import { assert } from '../../base/assert.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import { hasCode } from '../../base/disk.ts'
 import { Restoration } from '../machine/checkpoint.ts'
@@ -135,8 +136,9 @@ export class Applier {
    * Applies the commands of a part, and writes many of them together. Resolves with true if the applier was
    * closed.
    */
-  async #applyPart({ commands, end }: LogPart): Promise<boolean> {
+  async #applyPart({ commands, start, end }: LogPart): Promise<boolean> {
     const { machine, onApplied, onPart, onProgress } = this.#options
+    assert(start === machine.appliedEnd, 'no command is skipped or applied twice')
     let applied: Parameters<ApplierOptions['onApplied']>[] = []
     const report = () => {
       // If the disk is full, the machine may have written only the first commands. They are not repeated.

@@ -5,6 +5,7 @@
  * are never truncated. So even a deposed leader uploads the right bytes, and the end of every transaction in
  * a piece is known.
  */
+import { assert } from '../../base/assert.ts'
 import type { BufferRef } from '../../base/buffer-pool.ts'
 import type { TurnBudget } from '../../base/clock.ts'
 import type { AgeOf } from '../../base/retention-clock.ts'
@@ -62,6 +63,7 @@ export async function uploadPiece(
       await turns.pause()
     }
     if (built.bytes === 0) return false
+    assert(built.endOffset <= limit, 'only decided batches are uploaded')
     const aborted = await findAborted(log, startOffset, built.endOffset)
     // The log forgets the aborted transactions of the segments that it removes or replaces.
     if (startOffset < log.startOffset || log.replacements !== replacements) return false
