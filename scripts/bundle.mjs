@@ -56,7 +56,7 @@ const brokerEntries = [
   'broker/broker.ts',
   'server/served-broker.ts',
   'services/catalogue.ts',
-  'broker/settings/load.ts',
+  'settings/load.ts',
   'base/logger.ts',
   'base/node/node-world.ts',
 ].map(name => join(root, 'src', name))

@@ -26,7 +26,13 @@ test('a folder imports only from those below it', () => {
     ['security', 'schemas'],
     ['storage', 'client'],
     ['cluster', 'store'],
-    ['coordinator', 'kv', 'blob-log'],
+    ['coordinator'],
+    ['settings'],
+    ['state-machines'],
+    ['certificates'],
+    ['kv', 'blob-log'],
+    ['tiering'],
+    ['backup'],
     ['broker'],
     ['services'],
     ['server'],
@@ -54,18 +60,9 @@ test('a folder imports only from those below it', () => {
 })
 
 test('inside these folders too, a folder imports only from those below it', () => {
-  /**
-   * The order of the folders inside a folder. A dot means the files that are directly in it. Those of
-   * `broker` have no place, because some serve its folders, and others connect them.
-   */
+  /** The order of the folders inside a folder. A dot means the files that are directly in it. */
   const orders: Record<string, string[][]> = {
-    'src/storage': [
-      ['.'],
-      ['engine'],
-      ['journal', 'wal', 'state'],
-      ['log', 'lsm', 'btree'],
-      ['directory', 'remote'],
-    ],
+    'src/storage': [['.'], ['engine'], ['journal', 'wal', 'state'], ['log', 'lsm', 'btree'], ['directory']],
     'src/cluster': [
       ['raft'],
       ['links'],
@@ -73,11 +70,23 @@ test('inside these folders too, a folder imports only from those below it', () =
       ['metadata'],
       ['controller'],
       ['membership', 'partitions'],
-      ['repair', 'backup', 'balance', 'tier'],
+      ['repair', 'balance'],
       ['leadership'],
-      ['kafka-import', '.'],
+      ['.'],
     ],
-    'src/kv': [['.'], ['mvcc'], ['machine'], ['region'], ['regions'], ['server'], ['access', 'backup']],
+    'src/kv': [
+      ['.'],
+      ['mvcc'],
+      ['machine'],
+      ['replica'],
+      ['regions'],
+      ['server'],
+      ['access', 'backup'],
+      ['node'],
+    ],
+    'src/certificates': [['acme'], ['.']],
+    'src/blob-log': [['.'], ['node']],
+    'src/tiering': [['format'], ['leader'], ['.']],
     'src/services/etcd': [['grpc'], ['http'], ['.']],
     'src/services/registry': [['state'], ['log'], ['http'], ['.']],
     'src/services/objects': [['state'], ['store'], ['s3']],
@@ -85,15 +94,18 @@ test('inside these folders too, a folder imports only from those below it', () =
     'src/services/files': [['state'], ['nfs']],
     'src/services/bus': [['events'], ['core'], ['proxy', 'http', 'state'], ['push', 'mirror']],
     'src/broker': [
-      ['settings'],
-      ['requests', 'internal-topics'],
-      ['quotas', 'certificates'],
-      ['logins'],
-      ['connections', 'fetching', 'groups', 'kv', 'blobs', 'telemetry', 'transactions'],
-      ['sharing'],
+      ['quotas'],
+      ['requests'],
+      ['authentication'],
+      ['admin'],
+      ['fetching', 'groups', 'transactions', 'telemetry'],
+      ['share-groups'],
+      ['dispatch'],
+      ['connections'],
       ['handlers', 'metrics', 'service-clients'],
-      ['faults', 'tiering'],
-      ['insight'],
+      ['faults'],
+      ['introspection'],
+      ['.'],
     ],
   }
   const findings: string[] = []
@@ -132,6 +144,17 @@ test('the consensus core knows nothing of logs, and replicas know nothing of top
           .map(one => `${path}:${one.line}: must not import ${one.path}`),
       ),
   )
+  expect(findings).toEqual([])
+})
+
+test('in the key-value store, only `node` knows the settings, the state machines and the cluster', () => {
+  const findings = product
+    .filter(({ path }) => /^src\/kv\/(?!node\/)/.test(path))
+    .flatMap(file =>
+      file.imports
+        .filter(({ path = '' }) => /^src\/(settings\/|state-machines\/|cluster\/cluster\.ts)/.test(path))
+        .map(({ path, line }) => `${file.path}:${line}: must not import ${path}`),
+    )
   expect(findings).toEqual([])
 })
 
@@ -197,21 +220,22 @@ describe('a service', () => {
   })
 
   test('reaches the broker and the cluster only through its host', () => {
+    const INTERNALS =
+      /^src\/(broker|cluster|coordinator|settings|state-machines|certificates|(kv|blob-log)\/node|tiering(?!\/format)|backup)\//
     const seams = [
-      'broker/internal-topics/internal-topic',
-      'broker/internal-topics/shared-log',
-      'broker/kv/kv-node',
-      'broker/metrics/health',
-      'broker/settings/schema-settings',
-      'broker/settings/setting',
+      'state-machines/internal-topic',
+      'state-machines/shared-log',
+      'kv/node/kv-node',
+      'settings/schema-settings',
+      'settings/setting',
       'cluster/metadata/feature-level',
-      'cluster/partitions/replicated-log',
+      'state-machines/replicated-log',
     ].map(name => `src/${name}.ts`)
     const findings = ofServices.flatMap(file =>
       file.imports
-        .filter(({ path = '' }) => /^src\/(broker|cluster|coordinator)\//.test(path) && !seams.includes(path))
+        .filter(({ path = '' }) => INTERNALS.test(path) && !seams.includes(path))
         // The types of the views are those of `host.insight`.
-        .filter(({ path = '', isTypeOnly }) => !(isTypeOnly && path.startsWith('src/broker/insight/')))
+        .filter(({ path = '', isTypeOnly }) => !(isTypeOnly && path.startsWith('src/broker/introspection/')))
         .map(({ path, line }) => `${file.path}:${line}: must not import ${path}`),
     )
     expect(findings).toEqual([])
@@ -306,7 +330,7 @@ describe('the world outside is handed in:', () => {
         /^src\/security\/key-store\//,
         // These take their keys, salts and nonces from `Random`. Only signatures differ each time.
         /^src\/base\/certificates\/authority\.ts$/,
-        /^src\/security\/(?:acme\/|sealed-key\.ts$)/,
+        /^src\/(?:certificates\/acme\/|security\/sealed-key\.ts$)/,
       ],
     },
     // Compression is deterministic, so simulations do not need to replace it. So is CRC32.
@@ -376,7 +400,7 @@ describe('the world outside is handed in:', () => {
       pattern: /\b(?:addEventListener|onabort)\b/g,
       in: [
         /^src\/base\/(?:connection-fault\.ts$|node\/|memory\/)/,
-        /^src\/(?:cli|embedded|blob-log|kv\/region)\//,
+        /^src\/(?:cli|embedded|blob-log(?!\/node)|kv\/replica)\//,
       ],
     },
     {

@@ -1,8 +1,8 @@
 /** Security settings that need a second one, with the settings of all services. */
 import { expect, test } from 'vitest'
-import { loadConfig } from '../src/broker/settings/load.ts'
 import { createBroker, createCluster } from '../src/index.ts'
 import { allSettings } from '../src/services/catalogue.ts'
+import { loadConfig } from '../src/settings/load.ts'
 
 const RULES = { 'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer' }
 

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { loadConfig } from '../src/broker/settings/load.ts'
-import { registeredAddress } from '../src/broker/settings/quorum.ts'
+import { loadConfig } from '../src/settings/load.ts'
+import { registeredAddress } from '../src/settings/quorum.ts'
 import { root } from './support/source-files.ts'
 
 const read = (name: string) => readFileSync(join(root, name), 'utf8')

@@ -3,10 +3,10 @@
  */
 import { readdirSync, readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { LIMITS } from '../src/broker/requests/limit-hits.ts'
 import { ErrorCode } from '../src/protocol/errors.ts'
 import { allSettings, type Services } from '../src/services/catalogue.ts'
 import { SERVICES } from '../src/services/index.ts'
+import { LIMITS } from '../src/settings/limit-hits.ts'
 
 const read = (path: string) => readFileSync(new URL(`../${path}`, import.meta.url), 'utf8')
 const page = read('docs/reference/limits.md')
@@ -97,7 +97,7 @@ test('fixed limits have the values of the source', () => {
       'src/services/console/records/topic-reader.ts',
       'READERS_MAX = 2',
     ],
-    'length of the value of a setting': ['src/broker/settings/alter.ts', 'VALUE_LENGTH_MAX = 32_767'],
+    'length of the value of a setting': ['src/settings/alter.ts', 'VALUE_LENGTH_MAX = 32_767'],
     'characters in all settings of one topic or other resource': [
       'src/cluster/controller/limits.ts',
       'CONFIGS_LENGTH_MAX = 256 << 10',
@@ -110,18 +110,21 @@ test('fixed limits have the values of the source', () => {
       'src/cluster/controller/limits.ts',
       'CONFIG_RESOURCES_MAX = 10_000',
     ],
-    'offsets of one group in the console': ['src/broker/insight/group-lists.ts', 'POSITIONS_MAX = 10_000'],
+    'offsets of one group in the console': [
+      'src/broker/introspection/group-lists.ts',
+      'POSITIONS_MAX = 10_000',
+    ],
     'partitions in one reset of offsets in the console': [
       'src/services/console/admin/resets.ts',
       'PARTITIONS_MAX = 2_000',
     ],
-    'faults from the console on one broker': ['src/broker/insight/faults.ts', 'FAULTS_MAX = 20'],
+    'faults from the console on one broker': ['src/broker/introspection/faults.ts', 'FAULTS_MAX = 20'],
     'elections that a broker remembers for the console': [
       'src/cluster/replica/election-history.ts',
       'ELECTIONS_MAX = 1_000',
     ],
     "answer of one broker to another one's console": [
-      'src/broker/insight/insight.ts',
+      'src/broker/introspection/insight.ts',
       'ANSWER_BYTES_MAX = 1 << 20',
     ],
     'rebalances that a broker remembers for the console': [
@@ -145,7 +148,7 @@ test('fixed limits have the values of the source', () => {
       'CHANGES_MAX = 25',
     ],
     'watchers of one broker that the console lists': [
-      'src/broker/insight/watchers.ts',
+      'src/broker/introspection/watchers.ts',
       'GROUPED_MAX = 5_000',
     ],
     'keys and values in a list of `/kv/v1/keys`': ['src/kv/server/items.ts', 'PAGE_BYTES = 4 << 20'],
@@ -193,11 +196,11 @@ test('fixed limits have the values of the source', () => {
       'BYTES_MAX = 256 << 20',
     ],
     'listings of buckets, directories and extents on one broker at a time': [
-      'src/broker/blobs/blobs.ts',
+      'src/blob-log/node/blobs.ts',
       'LISTINGS_MAX = 4',
     ],
     'reads from the logs of buckets, volumes and file systems on one broker at a time': [
-      'src/broker/blobs/blobs.ts',
+      'src/blob-log/node/blobs.ts',
       'READS_MAX = 64',
     ],
     'requests of NBD, or of NFS, that are under way on one broker': [
@@ -237,17 +240,14 @@ test('fixed limits have the values of the source', () => {
       'GRANTS_BYTES_MAX = 16 << 20',
     ],
     'names in the certificate from ACME': [
-      'src/broker/settings/security/certificate-settings.ts',
+      'src/settings/security/certificate-settings.ts',
       'ACME_NAMES_MAX = 25',
     ],
     'connections to the controller listener that have not proved the secret': [
       'src/cluster/links/strangers.ts',
       'STRANGERS_MAX = 200',
     ],
-    'size of a key store or trust store': [
-      'src/broker/certificates/listener-tls.ts',
-      'STORE_BYTES_MAX = 4 << 20',
-    ],
+    'size of a key store or trust store': ['src/certificates/listener-tls.ts', 'STORE_BYTES_MAX = 4 << 20'],
     'connections to the port for challenges': ['src/server/challenge-port.ts', 'connectionsMax: 50'],
     'name of a volume, a snapshot or a file system': [
       'src/services/exports/names.ts',
@@ -283,25 +283,19 @@ test('fixed limits have the values of the source', () => {
     'clients that push metrics': ['src/broker/telemetry/client-telemetry.ts', 'INSTANCES_MAX = 16_384'],
     'connections to health checks and metrics': ['src/server/health-port.ts', 'connectionsMax: 100'],
     'reads from the object store that clients wait for': [
-      'src/cluster/tier/bucket-reader.ts',
+      'src/tiering/leader/bucket-reader.ts',
       'LOADS_MAX = 1_000',
     ],
     'requests to the object store for read-ahead': [
-      'src/storage/remote/remote-read-ahead.ts',
+      'src/tiering/format/remote-read-ahead.ts',
       'REQUESTS_MAX = 16',
     ],
     'searches by time that wait for the object store': [
-      'src/cluster/tier/bucket-reader.ts',
+      'src/tiering/leader/bucket-reader.ts',
       'SEARCHES_MAX = 20_000',
     ],
-    'group offsets in a snapshot of the cluster': [
-      'src/broker/tiering/take-snapshot.ts',
-      'OFFSETS_MAX = 500_000',
-    ],
-    'schemas in a snapshot of the cluster': [
-      'src/broker/tiering/take-snapshot.ts',
-      'SCHEMAS_LENGTH_MAX = 32 << 20',
-    ],
+    'group offsets in a snapshot of the cluster': ['src/tiering/take-snapshot.ts', 'OFFSETS_MAX = 500_000'],
+    'schemas in a snapshot of the cluster': ['src/tiering/take-snapshot.ts', 'SCHEMAS_LENGTH_MAX = 32 << 20'],
   }
   const limits = [...fixed.matchAll(/^\| ([a-z][^|]*) \|/gm)].map(([, limit]) => limit!)
   expect(limits).toEqual(Object.keys(places))

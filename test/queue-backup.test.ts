@@ -1,9 +1,9 @@
 /** Backs up a broker while a share group works, and lets the group go on with the copy. */
 import { expect, test } from 'vitest'
+import { backUp } from '../src/backup/backup.ts'
 import { NodeClock } from '../src/base/node/node-clock.ts'
 import { NodeDisk } from '../src/base/node/node-disk.ts'
 import { work } from '../src/queue.ts'
-import { backUp } from '../src/storage/directory/backup.ts'
 import { QueueMember, testClientFor } from './support/heartbeat-member.ts'
 import { startLiveBroker, temporaryFolder } from './support/live-broker.ts'
 

@@ -2,11 +2,11 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { MemoryDisk } from '../src/base/memory/memory-disk.ts'
-import { BROKER_TOPICS } from '../src/broker/internal-topics/broker-topics.ts'
 import { ConfigResource } from '../src/cluster/metadata/metadata.ts'
 import { KEPT, STATE_KINDS } from '../src/embedded/reset/kinds.ts'
 import { MetadataRecordType } from '../src/protocol/internal/cluster-metadata.ts'
 import { SERVICES } from '../src/services/index.ts'
+import { BROKER_TOPICS } from '../src/state-machines/broker-topics.ts'
 import { createKinds, findKinds, PROBES } from './support/state-probes.ts'
 import { openBroker } from './support/state-scene.ts'
 

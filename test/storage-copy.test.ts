@@ -6,13 +6,13 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
+import { backUp } from '../src/backup/backup.ts'
 import { silentLogger } from '../src/base/logger.ts'
 import { MemoryDisk } from '../src/base/memory/memory-disk.ts'
 import { SeededRandom } from '../src/base/random.ts'
 import { RetentionClock } from '../src/base/retention-clock.ts'
 import { buildBatch, readRecords } from '../src/protocol/record.ts'
 import { batchPositions } from '../src/protocol/record-batch.ts'
-import { backUp } from '../src/storage/directory/backup.ts'
 import { Cleaner } from '../src/storage/directory/cleaner.ts'
 import { isLiveCopy } from '../src/storage/directory/copied-directory.ts'
 import { restoreCopy } from '../src/storage/directory/restore-copy.ts'

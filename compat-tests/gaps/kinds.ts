@@ -3,10 +3,10 @@
  * voters take no offsets.
  */
 import { join } from 'node:path'
+import { backUp } from '../../src/backup/backup.ts'
 import { adoptBucket } from '../../src/client/admin/adoption.ts'
 import { type BatchOptions, buildBatch } from '../../src/protocol/record.ts'
 import { batchBytesOf } from '../../src/protocol/record-batch.ts'
-import { backUp } from '../../src/storage/directory/backup.ts'
 import { repairPartition } from '../../src/storage/directory/repair.ts'
 import { connectClient } from '../kafkajs/client.ts'
 import { until } from '../support/process.ts'

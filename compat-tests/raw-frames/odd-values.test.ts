@@ -2,8 +2,9 @@
  * Sends requests of every API with an unusual value in one field, and compares the error codes of both
  * brokers.
  */
+
+import type { Handler } from '../../src/broker/dispatch/handler.ts'
 import { handlers } from '../../src/broker/handlers/index.ts'
-import type { Handler } from '../../src/broker/requests/handler.ts'
 import { shareRequests } from '../security/share-requests.ts'
 import { outline } from '../support/answers.ts'
 import { oddities } from '../support/odd-values.ts'

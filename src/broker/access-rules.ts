@@ -6,8 +6,8 @@ import { CLUSTER_NAME, Operation, Permission, ResourceType } from '../security/a
 import type { Acls } from '../security/acls.ts'
 import { Authorizer } from '../security/authorizer.ts'
 import { RefusalLog } from '../security/refusal-log.ts'
-import type { SettingsReader } from './settings/broker-settings.ts'
-import { superUsersOf } from './settings/security/super-users.ts'
+import type { SettingsReader } from '../settings/broker-settings.ts'
+import { superUsersOf } from '../settings/security/super-users.ts'
 
 /** Returns undefined if the broker checks no access rules. */
 export function openAuthorizer(

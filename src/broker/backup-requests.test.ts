@@ -17,6 +17,9 @@ import {
   restoreHost,
   snapshotOf,
 } from '../../test/support/simulated-restore.ts'
+import { findEnds } from '../backup/append-pauses.ts'
+import { findMoment } from '../backup/consistent-cut.ts'
+import { CUT_FILE, PIN_MS, REQUEST_FILE } from '../backup/cut-files.ts'
 import { JUMPED_MIN } from '../base/counter-jump.ts'
 import { replaceFile } from '../base/disk.ts'
 import { silentLogger } from '../base/logger.ts'
@@ -25,14 +28,11 @@ import { reassignPartitions } from '../client/admin/reassignments.ts'
 import { Producer } from '../client/producer.ts'
 import { Reader } from '../client/reader.ts'
 import { createTopics, deleteTopics } from '../client/topics.ts'
-import { findEnds } from '../cluster/backup/append-pauses.ts'
-import { findMoment } from '../cluster/backup/consistent-cut.ts'
 import { ElectionType } from '../protocol/messages/elect-leaders.ts'
-import { CUT_FILE, PIN_MS, REQUEST_FILE } from '../storage/directory/cut-files.ts'
+import { loadConfig } from '../settings/load.ts'
 import { repairPartition } from '../storage/directory/repair.ts'
 import { repairCopy } from '../storage/directory/restore-copy.ts'
 import { startBroker } from './broker.ts'
-import { loadConfig } from './settings/load.ts'
 
 const ROOTS = ['/data/1', '/data/2']
 const NODES = [1, 2, 3]

@@ -6,15 +6,15 @@ import type { World } from '../base/world.ts'
 import { inspectFolders } from '../cluster/folder-inspection.ts'
 import { ClusterId } from '../cluster/links/cluster-id.ts'
 import type { LevelRange } from '../cluster/metadata/feature-level.ts'
+import { inflateLimitsOf } from '../settings/inflate-limits.ts'
+import type { Config } from '../settings/load.ts'
+import { derivedClusterId } from '../settings/quorum.ts'
 import { type DataFolder, openDataFolders, storeCluster } from '../storage/directory/data-folder.ts'
 import { LogDirectory, type LogDirectoryOptions } from '../storage/directory/log-directory.ts'
 import { restoreIfCopied, warnOfLiveCopy } from '../storage/directory/restore-copy.ts'
 import { syncCopy } from '../storage/directory/sync-copy.ts'
 import { rolesOf } from './cluster-options.ts'
 import { openFilesMaxOf } from './connections/descriptors.ts'
-import { inflateLimitsOf } from './settings/inflate-limits.ts'
-import type { Config } from './settings/load.ts'
-import { derivedClusterId } from './settings/quorum.ts'
 
 interface DirectoryOptions extends World {
   config: Config

@@ -13,8 +13,8 @@ import { makeDurableDirectory, parentOf, replaceFile } from '../base/disk.ts'
 import { MemoryDisk } from '../base/memory/memory-disk.ts'
 import { newCertificate } from '../base/node/authority.ts'
 import { nodeWorld } from '../base/node/node-world.ts'
+import { loadConfigWithSecrets } from '../settings/secret-files.ts'
 import { type Broker, startBroker } from './broker.ts'
-import { loadConfigWithSecrets } from './settings/secret-files.ts'
 
 const PLAIN = 'org.apache.kafka.common.security.plain.PlainLoginModule'
 const store = (name: string) => readFileSync(certificatePath(name))

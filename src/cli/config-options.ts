@@ -3,9 +3,9 @@ import type { Command } from 'commander'
 import { readWhole } from '../base/disk.ts'
 import { formatAddress } from '../base/network.ts'
 import { NodeDisk } from '../base/node/node-disk.ts'
-import type { Config, ConfigFile, ConfigSources, Flag } from '../broker/settings/load.ts'
-import { loadConfigWithSecrets } from '../broker/settings/secret-files.ts'
 import { allSettings } from '../services/catalogue.ts'
+import type { Config, ConfigFile, ConfigSources, Flag } from '../settings/load.ts'
+import { loadConfigWithSecrets } from '../settings/secret-files.ts'
 import { UsageError } from './failure.ts'
 
 /** The values of the options for settings. `config` has the paths of settings files. */

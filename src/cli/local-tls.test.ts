@@ -4,7 +4,7 @@ import { join, resolve } from 'node:path'
 import { expect, test } from 'vitest'
 import { loggedLines } from '../../test/support/logged-lines.ts'
 import type { Clock } from '../base/clock.ts'
-import { loadConfig } from '../broker/settings/load.ts'
+import { loadConfig } from '../settings/load.ts'
 import { keepCertificates, logTrust, tlsSettings } from './local-tls.ts'
 
 const folder = { 'log.dirs': '/data' }

@@ -11,8 +11,8 @@ import {
   localCertificatesIn,
   renewLocalCertificates,
 } from '../base/node/local-authority.ts'
-import { isLoopback, type SecurityProtocol } from '../broker/settings/listeners.ts'
-import type { Config } from '../broker/settings/load.ts'
+import { isLoopback, type SecurityProtocol } from '../settings/listeners.ts'
+import type { Config } from '../settings/load.ts'
 import { UsageError } from './failure.ts'
 import type { StartLog } from './start-log.ts'
 

@@ -7,8 +7,8 @@
 import { createRequire } from 'node:module'
 import { Command, CommanderError, Help, type Option } from 'commander'
 import { cancelLookups } from '../base/node/host-lookup.ts'
+import type { Verbs } from './aliases/translate.ts'
 import { explain } from './failure.ts'
-import type { Verbs } from './habits/translate.ts'
 import { whenReaderGoes } from './output/output.ts'
 import { withOwnCommand } from './own-command.ts'
 import { processTerminal, type Terminal } from './terminal.ts'
@@ -136,7 +136,7 @@ async function prepare(
   let words = args
   // The start of a broker is measured in milliseconds, so it does not load the table.
   if (args[0] !== 'start') {
-    const { translate } = await import('./habits/translate.ts')
+    const { translate } = await import('./aliases/translate.ts')
     const { path, rest } = await translate(args, lazy)
     // The command `help` of commander knows only one level.
     const asked = args[0] === 'help' ? (await translate(args.slice(1), lazy)).path : []

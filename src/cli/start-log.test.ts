@@ -1,7 +1,7 @@
 /** Tests the line that announces a broker. */
 import { expect, test } from 'vitest'
-import { loadConfig } from '../broker/settings/load.ts'
 import { allSettings } from '../services/catalogue.ts'
+import { loadConfig } from '../settings/load.ts'
 import { readyText } from './start-log.ts'
 
 function textOf(host: string, overrides = {}): string {

@@ -1,9 +1,9 @@
 /** The object store of the brokers in this process: how clients reach it, and the buckets of the options. */
 import { refuse } from '../base/arguments.ts'
-import type { Config } from '../broker/settings/load.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { findBlobLog } from '../services/catalogue.ts'
 import type { BucketControl } from '../services/object-access.ts'
+import type { Config } from '../settings/load.ts'
 import { isTemporaryError, type Nodes } from './nodes.ts'
 
 const ACCESS_KEY = 'loggerhead.s3.access.key.id'

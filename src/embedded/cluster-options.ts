@@ -1,9 +1,9 @@
 /** The options of `createCluster`, and the settings of each broker that result from them. */
 import type { IssuedCertificate } from '../base/certificates/certificate.ts'
-import { type Config, loadConfig } from '../broker/settings/load.ts'
-import { NO_CHALLENGE_PORT } from '../broker/settings/security/certificate-settings.ts'
-import { usesSource } from '../broker/settings/security/certificate-sources.ts'
 import { allPorts, allSettings, closedPorts } from '../services/catalogue.ts'
+import { type Config, loadConfig } from '../settings/load.ts'
+import { NO_CHALLENGE_PORT } from '../settings/security/certificate-settings.ts'
+import { usesSource } from '../settings/security/certificate-sources.ts'
 import {
   type BrokerOptions,
   optionalPortOf,

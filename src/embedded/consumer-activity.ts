@@ -8,7 +8,7 @@
  * member joins in this sense whenever it reports other partitions than before.
  */
 
-import type { ConsumerObserver } from '../broker/context.ts'
+import type { ConsumerObserver } from '../broker/dispatch/broker-context.ts'
 import type { SessionPartition } from '../broker/fetching/fetch-sessions.ts'
 import type { RequestContext } from '../broker/requests/request-context.ts'
 import type { Session } from '../broker/requests/session.ts'

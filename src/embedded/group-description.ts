@@ -1,5 +1,5 @@
 /** Asks a coordinator for a group of any type, and returns the four kinds of answers in one form. */
-import type { BrokerContext } from '../broker/context.ts'
+import type { BrokerContext } from '../broker/dispatch/broker-context.ts'
 import { requireSuccess } from '../client/error-response.ts'
 import { inputsOf, partitionsRead, type Tasks, tasksOf } from '../client/streams-tasks.ts'
 import { inOrder, type TopicPartition } from '../client/topic-partition.ts'

@@ -1,5 +1,5 @@
 /** Reads the groups of the brokers in this process, removes their members, and ends their locks. */
-import type { BrokerContext } from '../broker/context.ts'
+import type { BrokerContext } from '../broker/dispatch/broker-context.ts'
 import { requireSuccess } from '../client/error-response.ts'
 import { keyOf, type TopicPartition } from '../client/topic-partition.ts'
 import type { Partition } from '../cluster/partitions/partition.ts'

@@ -1,7 +1,7 @@
 /** Serves the certificates that renew themselves (`loggerhead.certificates.source`) to tests. */
 import { type Clock, pause } from '../base/clock.ts'
-import type { BrokerContext } from '../broker/context.ts'
-import { certificateSourceOf } from '../broker/settings/security/certificate-sources.ts'
+import type { BrokerContext } from '../broker/dispatch/broker-context.ts'
+import { certificateSourceOf } from '../settings/security/certificate-sources.ts'
 
 const PATIENCE_MS = 60_000
 const POLL_MS = 20

@@ -6,7 +6,7 @@
  */
 import { type Clock, pause } from '../base/clock.ts'
 import type { Random } from '../base/random.ts'
-import type { BrokerContext } from '../broker/context.ts'
+import type { BrokerContext } from '../broker/dispatch/broker-context.ts'
 import type { TopicImage } from '../cluster/metadata/metadata.ts'
 import type { Partition } from '../cluster/partitions/partition.ts'
 import { type ErrorName, KafkaError } from '../protocol/errors.ts'

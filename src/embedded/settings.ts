@@ -3,13 +3,14 @@
  * tables with which the broker reads its settings. Every value may also be given as text, as it would be in
  * `server.properties`.
  */
-import type { kafkaSettings } from '../broker/settings/broker-settings.ts'
-import type { plannedSettings, unneededSettings } from '../broker/settings/ignored-settings.ts'
-import type { loggerheadSettings } from '../broker/settings/loggerhead-settings.ts'
-import type { schemaSettings } from '../broker/settings/schema-settings.ts'
-import type { Setting } from '../broker/settings/setting.ts'
-import type { TopicSettingName, TopicValueOf } from '../broker/settings/topic-settings.ts'
+
 import type { ServiceSettings } from '../services/catalogue.ts'
+import type { kafkaSettings } from '../settings/broker-settings.ts'
+import type { plannedSettings, unneededSettings } from '../settings/ignored-settings.ts'
+import type { loggerheadSettings } from '../settings/loggerhead-settings.ts'
+import type { schemaSettings } from '../settings/schema-settings.ts'
+import type { Setting } from '../settings/setting.ts'
+import type { TopicSettingName, TopicValueOf } from '../settings/topic-settings.ts'
 
 type AllSettings = typeof kafkaSettings &
   typeof loggerheadSettings &

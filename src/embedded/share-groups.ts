@@ -4,8 +4,8 @@
  * The start offsets and the lag come from the stored state. So they need no member, and a record that they
  * show as finished is never delivered again. Only the leader of a partition knows its locks.
  */
-import type { BrokerContext } from '../broker/context.ts'
-import { isRefusal } from '../broker/sharing/state-client.ts'
+import type { BrokerContext } from '../broker/dispatch/broker-context.ts'
+import { isRefusal } from '../broker/share-groups/state-client.ts'
 import { inOrder, type TopicPartition } from '../client/topic-partition.ts'
 import { IsolationLevel, type Partition } from '../cluster/partitions/partition.ts'
 import { type Deliveries, isFinished, NO_START } from '../coordinator/delivery/state-batches.ts'

@@ -1,6 +1,6 @@
 /** Reads, creates and deletes the topics of a broker in this process. */
 import { refuse, requireOptions } from '../base/arguments.ts'
-import type { BrokerContext } from '../broker/context.ts'
+import type { BrokerContext } from '../broker/dispatch/broker-context.ts'
 import { ConfigResource, type TopicImage } from '../cluster/metadata/metadata.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import type { Nodes } from './nodes.ts'

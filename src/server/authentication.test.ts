@@ -2,9 +2,9 @@ import { expect, test } from 'vitest'
 import { usersOf } from '../../test/support/users.ts'
 import type { HttpError } from '../base/http/http.ts'
 import { silentLogger } from '../base/logger.ts'
-import { SettingsInForce } from '../broker/settings/in-force.ts'
-import { loadConfig } from '../broker/settings/load.ts'
 import { Metadata } from '../cluster/metadata/metadata.ts'
+import { SettingsInForce } from '../settings/in-force.ts'
+import { loadConfig } from '../settings/load.ts'
 import { authenticateAsListener } from './authentication.ts'
 
 const [LOCAL, REMOTE] = ['::ffff:127.0.0.1', '10.0.0.9']

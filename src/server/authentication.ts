@@ -8,10 +8,10 @@
 
 import { HttpError, type HttpRequest } from '../base/http/http.ts'
 import { CERTIFICATE_SUBJECT } from '../base/rpc.ts'
+import { admissionOf, admissionPolicyOf, userOfCertificate } from '../broker/authentication/admission.ts'
+import type { Account } from '../broker/authentication/users.ts'
 import type { Broker } from '../broker/broker.ts'
-import type { BrokerContext } from '../broker/context.ts'
-import { admissionOf, admissionPolicyOf, userOfCertificate } from '../broker/logins/admission.ts'
-import type { Account } from '../broker/logins/users.ts'
+import type { BrokerContext } from '../broker/dispatch/broker-context.ts'
 import { ANONYMOUS } from '../broker/requests/session.ts'
 import { CLUSTER_NAME, Operation, ResourceType } from '../security/acl.ts'
 import { sourceOfUser, unstoredUserId } from '../security/credentials.ts'
@@ -69,8 +69,8 @@ export function bearerTokenOf({ header }: Credentials): string | undefined {
 
 /**
  * Returns the principal that a client of a service would have on the Kafka listeners, so that the service
- * grants it no more rights than they do; see `broker/logins/admission`. Throws an `HttpError` with status 403
- * if HTTP cannot prove what they demand, and otherwise like `requirePassword`.
+ * grants it no more rights than they do; see `broker/authentication/admission`. Throws an `HttpError` with
+ * status 403 if HTTP cannot prove what they demand, and otherwise like `requirePassword`.
  */
 export async function authenticateAsListener(
   request: Credentials,

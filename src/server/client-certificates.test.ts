@@ -7,11 +7,11 @@ import { certificateText } from '../../test/support/certificates.ts'
 import { silentLogger } from '../base/logger.ts'
 import { MemoryDisk } from '../base/memory/memory-disk.ts'
 import { nodeWorld } from '../base/node/node-world.ts'
-import { loadConfig } from '../broker/settings/load.ts'
 import { allSettings, type Services } from '../services/catalogue.ts'
 import { endpoints } from '../services/endpoints.ts'
 import type { ServiceDefinition, ServiceHost } from '../services/service.ts'
 import { volumes } from '../services/volumes/definition.ts'
+import { loadConfig } from '../settings/load.ts'
 import { startServedBroker } from './served-broker.ts'
 
 const whoami = {

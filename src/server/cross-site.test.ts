@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import type { HttpRequest } from '../base/http/http.ts'
-import { loadConfig } from '../broker/settings/load.ts'
 import type { Port } from '../services/port.ts'
+import { loadConfig } from '../settings/load.ts'
 import { hostNamesOf, refuseCrossSite } from './cross-site.ts'
 
 type Texts = Record<string, string>

@@ -16,8 +16,8 @@
 import { type HttpHandler, type HttpRequest, type HttpResponse, pathOf } from '../base/http/http.ts'
 import { responseTo } from '../base/http/http-exchange.ts'
 import { canonicalName } from '../base/network.ts'
-import type { Config } from '../broker/settings/load.ts'
 import { isOfOtherSite, type Port } from '../services/port.ts'
+import type { Config } from '../settings/load.ts'
 
 const SETTING = 'loggerhead.http.names'
 /** The names that no web site can have, although they have a dot. */

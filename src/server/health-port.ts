@@ -10,9 +10,9 @@
  */
 import { isError } from '../base/built-ins.ts'
 import { type Http1Limits, type HttpHandler, pathOf } from '../base/http/http.ts'
-import { admissionPolicyOf, type LoginSettings } from '../broker/logins/admission.ts'
-import type { Config } from '../broker/settings/load.ts'
+import { admissionPolicyOf, type LoginSettings } from '../broker/authentication/admission.ts'
 import { httpScheme } from '../services/endpoints.ts'
+import type { Config } from '../settings/load.ts'
 import { refuseCrossSite } from './cross-site.ts'
 import { bindPort, type OpenPort, type PortContext, type PortTexts } from './port.ts'
 

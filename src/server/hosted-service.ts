@@ -14,12 +14,9 @@ import { logBug } from '../base/logger.ts'
 import type { Address } from '../base/network.ts'
 import { SAME_THREAD, type Thread } from '../base/thread.ts'
 import type { BlobLogs, BlobMachine } from '../blob-log/blob-log.ts'
-import { blobTopicOf } from '../broker/blobs/blob-topic.ts'
+import { blobTopicOf } from '../blob-log/node/blob-topic.ts'
 import type { Broker, StartOptions } from '../broker/broker.ts'
 import type { ServiceListeners } from '../broker/cluster-options.ts'
-import type { InternalTopic } from '../broker/internal-topics/internal-topic.ts'
-import type { PartitionSharedLog } from '../broker/internal-topics/partition-shared-log.ts'
-import type { SchemaRules } from '../broker/settings/schema-settings.ts'
 import type { ConnectionError } from '../client/connection-error.ts'
 import type { CheckRecords } from '../cluster/partitions/batch-validator.ts'
 import { KafkaError } from '../protocol/errors.ts'
@@ -34,6 +31,9 @@ import {
   type ServiceDefinition,
   type ServiceHost,
 } from '../services/service.ts'
+import type { SchemaRules } from '../settings/schema-settings.ts'
+import type { InternalTopic } from '../state-machines/internal-topic.ts'
+import type { PartitionSharedLog } from '../state-machines/partition-shared-log.ts'
 import { type OpenPort, openPort, type PortContext, unavailable } from './port.ts'
 import { type Siblings, serviceHostOf } from './service-host.ts'
 
@@ -173,7 +173,7 @@ export class HostedService {
   sharedLog(): Promise<PartitionSharedLog> {
     const serve = async (request: Buffer) => (await this.require()).serve!(request)
     const open = async () => {
-      const { PartitionSharedLog } = await import('../broker/internal-topics/partition-shared-log.ts')
+      const { PartitionSharedLog } = await import('../state-machines/partition-shared-log.ts')
       return new PartitionSharedLog(this.definition.sharedTopic!, (await this.#broker).context, serve)
     }
     this.#sharedLog ??= open()

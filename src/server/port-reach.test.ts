@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
-import { loadConfig } from '../broker/settings/load.ts'
 import { allSettings } from '../services/catalogue.ts'
 import { etcd } from '../services/etcd/definition.ts'
 import { portOf } from '../services/port.ts'
+import { loadConfig } from '../settings/load.ts'
 import { findObstacle } from './port-reach.ts'
 
 const [LOCAL, REMOTE] = ['::ffff:127.0.0.1', '10.0.0.9']

@@ -5,13 +5,13 @@
  * The settings decide, because a broker cannot see a firewall. In doubt, the client is refused.
  */
 import { canonicalIp } from '../base/ip-address.ts'
-import { clientCertificatesOf } from '../broker/certificates/listener-tls.ts'
-import { isLoopback } from '../broker/settings/listeners.ts'
-import type { Config } from '../broker/settings/load.ts'
-import { isWildcard } from '../broker/settings/quorum.ts'
+import { clientCertificatesOf } from '../certificates/listener-tls.ts'
 import { allSettings } from '../services/catalogue.ts'
 import { formatEndpoint, hasTls } from '../services/endpoints.ts'
 import type { Port } from '../services/port.ts'
+import { isLoopback } from '../settings/listeners.ts'
+import type { Config } from '../settings/load.ts'
+import { isWildcard } from '../settings/quorum.ts'
 
 export function notServedText({ title, setting }: Pick<Port, 'title' | 'setting'>): string {
   const allowed = allSettings().get(setting)?.setting.allowed ?? 'an address'

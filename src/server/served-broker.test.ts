@@ -14,10 +14,10 @@ import { type LogFields, type Logger, silentLogger } from '../base/logger.ts'
 import { MemoryDisk } from '../base/memory/memory-disk.ts'
 import { nodeWorld } from '../base/node/node-world.ts'
 import { SeededRandom } from '../base/random.ts'
-import { loadConfig } from '../broker/settings/load.ts'
 import { createBroker } from '../index.ts'
 import { credentialFrom, ScramMechanism, saltPassword } from '../security/credentials.ts'
 import { allSettings, closedPorts } from '../services/catalogue.ts'
+import { loadConfig } from '../settings/load.ts'
 import { type ServedBroker, startServedBroker } from './served-broker.ts'
 
 async function start(

@@ -17,7 +17,6 @@ import { NO_BODY } from '../base/http/http-exchange.ts'
 import type { Address } from '../base/network.ts'
 import type { BlobLogs, BlobMachine } from '../blob-log/blob-log.ts'
 import { type Broker, type Extensions, type StartOptions, startBroker } from '../broker/broker.ts'
-import { usesSource } from '../broker/settings/security/certificate-sources.ts'
 import { PeerMethod } from '../cluster/links/peer-methods.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import type { Services } from '../services/catalogue.ts'
@@ -25,6 +24,7 @@ import { SERVICES } from '../services/index.ts'
 import type { OutageControl } from '../services/outages.ts'
 import { json } from '../services/router.ts'
 import type { PastTopics, Service, ServiceDefinition } from '../services/service.ts'
+import { usesSource } from '../settings/security/certificate-sources.ts'
 import { authorizeMetrics, mayReadReasons } from './authentication.ts'
 import { hostNamesOf } from './cross-site.ts'
 import { consoleModeOf, openHealthPort } from './health-port.ts'
@@ -172,7 +172,7 @@ function accessTo(
 /** Returns a function that loads the code of blob logs when it is first called. */
 function lazyBlobs(broker: Promise<Broker>): Siblings['blobs'] {
   let blobs: ReturnType<Siblings['blobs']> | undefined
-  const load = async () => new (await import('../broker/blobs/blobs.ts')).Blobs((await broker).context)
+  const load = async () => new (await import('../blob-log/node/blobs.ts')).Blobs((await broker).context)
   return () => {
     blobs ??= load()
     return blobs

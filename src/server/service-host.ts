@@ -1,14 +1,12 @@
 /** Gives a service its view of the broker. This is the only way from a service to the broker's parts. */
 import type { Address } from '../base/network.ts'
 import { TurnQueue } from '../base/turn-queue.ts'
-import type { Blobs } from '../broker/blobs/blobs.ts'
+import type { Blobs } from '../blob-log/node/blobs.ts'
+import { findAccessKey } from '../broker/authentication/access-keys.ts'
+import { admissionOf, admissionPolicyOf } from '../broker/authentication/admission.ts'
 import type { Broker } from '../broker/broker.ts'
-import type { StateMachine } from '../broker/internal-topics/internal-topic.ts'
-import { leaderLogOf } from '../broker/leader-log.ts'
-import { findAccessKey } from '../broker/logins/access-keys.ts'
-import { admissionOf, admissionPolicyOf } from '../broker/logins/admission.ts'
+import { leaderLogOf } from '../broker/fetching/leader-log.ts'
 import { askingOf, isAllowed, isGranted, isGrantedByRules } from '../broker/requests/access.ts'
-import { SERVICE_LISTENER } from '../broker/settings/listeners.ts'
 import { PeerMethod } from '../cluster/links/peer-methods.ts'
 import { NodeRole } from '../cluster/metadata/metadata-records.ts'
 import type { Principal } from '../security/authorizer.ts'
@@ -22,6 +20,8 @@ import type {
   ServiceHost,
   ServiceTopic,
 } from '../services/service.ts'
+import { SERVICE_LISTENER } from '../settings/listeners.ts'
+import type { StateMachine } from '../state-machines/internal-topic.ts'
 import { authenticateAsListener, canLogIn } from './authentication.ts'
 import { consoleModeOf } from './health-port.ts'
 import { sessionsOf } from './sessions.ts'

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
 import { signedLoginsOn } from '../../test/support/signed-logins.ts'
 import { usersOf } from '../../test/support/users.ts'
-import { loadConfig } from '../broker/settings/load.ts'
 import { Metadata } from '../cluster/metadata/metadata.ts'
+import { loadConfig } from '../settings/load.ts'
 import { sessionsOf } from './sessions.ts'
 
 /** Returns the sessions of a broker whose clients log in with certificates. */

@@ -9,8 +9,8 @@
  */
 
 import { HttpError } from '../base/http/http.ts'
-import type { BrokerContext } from '../broker/context.ts'
-import { admissionOf } from '../broker/logins/admission.ts'
+import { admissionOf } from '../broker/authentication/admission.ts'
+import type { BrokerContext } from '../broker/dispatch/broker-context.ts'
 import { ANONYMOUS } from '../broker/requests/session.ts'
 import type { Principal } from '../security/authorizer.ts'
 import { readLogin } from '../security/signed-login.ts'

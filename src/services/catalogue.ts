@@ -1,6 +1,7 @@
 /** Derives from a list of services what other parts need to know before any broker runs. */
-import { BROKER_TOPICS } from '../broker/internal-topics/broker-topics.ts'
-import { type SettingsTable, settingsTableWith } from '../broker/settings/broker-settings.ts'
+
+import { type SettingsTable, settingsTableWith } from '../settings/broker-settings.ts'
+import { BROKER_TOPICS } from '../state-machines/broker-topics.ts'
 import { SERVICES } from './index.ts'
 import type { PortDescription } from './port.ts'
 import type { ServiceDefinition } from './service.ts'

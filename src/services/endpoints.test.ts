@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { loadConfig } from '../broker/settings/load.ts'
+import { loadConfig } from '../settings/load.ts'
 import { allSettings } from './catalogue.ts'
 import { announcedEndpoints, type Endpoint, registeredEndpoints } from './endpoints.ts'
 import { etcd } from './etcd/definition.ts'

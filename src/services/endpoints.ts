@@ -3,10 +3,10 @@
  * such as `http://localhost:2379`. Without a host, they mean all addresses of the machine.
  */
 import { type Address, formatAddress } from '../base/network.ts'
-import { isLoopback } from '../broker/settings/listeners.ts'
-import type { Config } from '../broker/settings/load.ts'
-import { announcedAddress, areAllLocal, isWildcard, ownHost } from '../broker/settings/quorum.ts'
-import { list, type Setting } from '../broker/settings/setting.ts'
+import { isLoopback } from '../settings/listeners.ts'
+import type { Config } from '../settings/load.ts'
+import { announcedAddress, areAllLocal, isWildcard, ownHost } from '../settings/quorum.ts'
+import { list, type Setting } from '../settings/setting.ts'
 
 /** The port of a URL that names none, by its scheme. */
 const USUAL_PORTS = { http: 80, https: 443, nbd: 10_809, nbds: 10_809, nfs: 2049 }

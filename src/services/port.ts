@@ -5,7 +5,7 @@
  */
 import type { HttpHandler, HttpRequest } from '../base/http/http.ts'
 import type { RpcLimits, RpcMethods } from '../base/rpc.ts'
-import type { Config } from '../broker/settings/load.ts'
+import type { Config } from '../settings/load.ts'
 import { type Endpoint, parseEndpoint } from './endpoints.ts'
 import type { TcpHandler } from './tcp-client.ts'
 

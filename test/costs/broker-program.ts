@@ -11,7 +11,7 @@ import { NodeClock } from '../../src/base/node/node-clock.ts'
 import { nodeWorld } from '../../src/base/node/node-world.ts'
 import { realTime, type TimeSource } from '../../src/base/node/time/real-time.ts'
 import { startBroker } from '../../src/broker/broker.ts'
-import { loadConfig } from '../../src/broker/settings/load.ts'
+import { loadConfig } from '../../src/settings/load.ts'
 
 /**
  * The totals that only the process itself can count. It sends them when it is ready, and after each message.

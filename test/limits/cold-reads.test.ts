@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { MemoryDisk } from '../../src/base/memory/memory-disk.ts'
-import { ResponseMemory } from '../../src/broker/connections/response-memory.ts'
+import { ResponseMemory } from '../../src/broker/requests/response-memory.ts'
 import { until } from '../support/limit-hits.ts'
 import { fetchOnce, produce, startLiveBroker } from '../support/live-broker.ts'
 

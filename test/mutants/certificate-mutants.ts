@@ -4,14 +4,14 @@ import type { Mutant } from './mutant.ts'
 export const certificateMutants: readonly Mutant[] = [
   {
     breaks: 'an attempt to get a certificate is not committed with its wait before the order',
-    file: 'src/broker/certificates/acme-order.ts',
+    file: 'src/certificates/acme-order.ts',
     text: 'order: { ...next, isRunning: true },',
     instead: `order: { ...next, isRunning: true },
       ...{ attempt: { ...nextAttempt(record, wish, now, 60_000), waitMs: 0 } },`,
   },
   {
     breaks: "a new controller orders another certificate, and does not continue its predecessor's order",
-    file: 'src/broker/certificates/acme-order.ts',
+    file: 'src/certificates/acme-order.ts',
     text: 'if (this.#order.url === undefined) await this.#create(account)',
     instead: 'await this.#create(account)',
   },
@@ -25,7 +25,7 @@ export class KeySealer {`,
   },
   {
     breaks: 'certificates that follow each other quickly do not wait longer',
-    file: 'src/security/acme/schedule.ts',
+    file: 'src/certificates/acme/schedule.ts',
     text: 'backoffMs(streak - 1,',
     instead: 'backoffMs(0,',
   },

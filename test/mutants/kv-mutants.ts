@@ -4,7 +4,7 @@ import type { Mutant } from './mutant.ts'
 export const kvMutants: readonly Mutant[] = [
   {
     breaks: 'a leader that was paused and replaced answers with old values',
-    file: 'src/cluster/partitions/partition-replicated-log.ts',
+    file: 'src/state-machines/partition-replicated-log.ts',
     text: '    await partition.replica.confirm(kind === READ_INDEX_BY_LEASE)\n',
   },
   {
@@ -27,13 +27,13 @@ export const kvMutants: readonly Mutant[] = [
   },
   {
     breaks: 'a leap of the wall clock ends all leases',
-    file: 'src/kv/region/leases.ts',
+    file: 'src/kv/replica/leases.ts',
     text: 'const now = clock.mono()',
     instead: 'const now = clock.wall()',
   },
   {
     breaks: 'a leader that was replaced lets its successor end a lease that was renewed there',
-    file: 'src/kv/region/region.ts',
+    file: 'src/kv/replica/region.ts',
     text: 'this.#append(batch, term)',
     instead: 'this.#append(batch)',
   },

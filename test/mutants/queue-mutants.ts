@@ -1,7 +1,7 @@
 /** Defects in the delivery of records to share groups. */
 import type { Mutant } from './mutant.ts'
 
-const SHARING = 'src/broker/sharing'
+const SHARING = 'src/broker/share-groups'
 const PARTITION = 'src/coordinator/delivery/share-partition.ts'
 const STATES = 'src/coordinator/share-state'
 

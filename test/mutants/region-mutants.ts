@@ -113,7 +113,7 @@ export const regionMutants: readonly Mutant[] = [
   },
   {
     breaks: 'a checkpoint lacks the locks',
-    file: 'src/kv/region/log-trimmer.ts',
+    file: 'src/kv/replica/log-trimmer.ts',
     text: 'encodeState(state)',
     instead: 'encodeState({ ...state, shard: state.shard && { ...state.shard, locks: [] } })',
   },

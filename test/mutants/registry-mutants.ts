@@ -5,7 +5,7 @@ const REGISTRY = 'src/services/registry'
 const FOLLOWER = `${REGISTRY}/log/follower.ts`
 const STORE = `${REGISTRY}/log/store.ts`
 const WRITER = `${REGISTRY}/log/writer.ts`
-const SHARED_LOG = 'src/broker/internal-topics/partition-shared-log.ts'
+const SHARED_LOG = 'src/state-machines/partition-shared-log.ts'
 
 export const registryMutants: readonly Mutant[] = [
   {

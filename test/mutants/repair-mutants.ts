@@ -67,7 +67,7 @@ export const repairMutants: readonly Mutant[] = [
   },
   {
     breaks: 'a backup has the ends of a follower that lags',
-    file: 'src/cluster/backup/consistent-cut.ts',
+    file: 'src/backup/consistent-cut.ts',
     text: 'endOffset: end.endOffset,',
   },
   {

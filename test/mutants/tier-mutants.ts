@@ -4,13 +4,13 @@ import type { Mutant } from './mutant.ts'
 export const tierMutants: readonly Mutant[] = [
   {
     breaks: 'one broker deletes records by a retention that the others do not have',
-    file: 'src/broker/settings/followers.ts',
+    file: 'src/settings/followers.ts',
     text: '.reduce(keepingMost)',
     instead: '[0]!',
   },
   {
     breaks: "a restore's abort hides the transactions that an adoption brings back",
-    file: 'src/storage/remote/piece.ts',
+    file: 'src/tiering/format/piece.ts',
     text: '  const confined = ',
     instead: '  if (from >= 0) return aborted\n  const confined = ',
   },
@@ -22,7 +22,7 @@ export const tierMutants: readonly Mutant[] = [
   },
   {
     breaks: 'a leader uploads records above the last stable offset',
-    file: 'src/cluster/tier/tier-round.ts',
+    file: 'src/tiering/leader/tier-round.ts',
     text: '    this.#partition = partition\n',
     instead: `    this.#partition = new Proxy(partition, {
       get: (target, name) => Reflect.get(target, name === 'lastStableOffset' ? 'highWatermark' : name),
@@ -30,26 +30,26 @@ export const tierMutants: readonly Mutant[] = [
   },
   {
     breaks: 'a leader proposes its refused pieces on top of the version that has won',
-    file: 'src/cluster/tier/tier-round.ts',
+    file: 'src/tiering/leader/tier-round.ts',
     text: 'this.#tier.propose(base, { ...record, epoch })',
     instead:
       'this.#tier.propose(this.#tier.record, { ...record, epoch, version: this.#tier.record.version + 1 })',
   },
   {
     breaks: 'a sweep deletes the objects of the next version',
-    file: 'src/storage/remote/sweep.ts',
+    file: 'src/tiering/format/sweep.ts',
     text: 'version > marked',
     instead: 'version > marked + 1',
   },
   {
     breaks: 'a fetch returns an aborted record whose transaction began in a compacted piece',
-    file: 'src/storage/remote/chunks.ts',
+    file: 'src/tiering/format/chunks.ts',
     text: '!listed.has(one.lastOffset)',
     instead: '(bytesBefore === 0 || one.firstOffset >= from)',
   },
   {
     breaks: 'a missing object is reported as OFFSET_OUT_OF_RANGE',
-    file: 'src/cluster/tier/bucket-reader.ts',
+    file: 'src/tiering/leader/bucket-reader.ts',
     text: "new KafkaError('KAFKA_STORAGE_ERROR', 'the records",
     instead: "new KafkaError(isOutage ? 'KAFKA_STORAGE_ERROR' : 'OFFSET_OUT_OF_RANGE', 'the records",
   },
@@ -66,24 +66,24 @@ export const tierMutants: readonly Mutant[] = [
   },
   {
     breaks: 'a tombstone leaves the bucket while a disk still has an older value of its key',
-    file: 'src/storage/remote/remote-cleaner.ts',
+    file: 'src/tiering/format/remote-cleaner.ts',
     text: 'spans.find(isLocal)?.startOffset ?? endOffset',
     instead: 'endOffset',
   },
   {
     breaks: 'a tombstone leaves the bucket although the pieces before it were not cleaned',
-    file: 'src/storage/remote/remote-cleaner.ts',
+    file: 'src/tiering/format/remote-cleaner.ts',
     text: 'draft.piecesFrom(progress.offset)',
     instead: 'draft.piecesFrom(Math.max(progress.offset, this.#options.dirtyFrom))',
   },
   {
     breaks: 'a consumer gets a batch from the bucket whose offset is damaged',
-    file: 'src/storage/remote/chunks.ts',
+    file: 'src/tiering/format/chunks.ts',
     text: ' || crc32c(blocks, bytes, next) !== place.index.blocks[slot]!.crc',
   },
   {
     breaks: 'a consumer stays for ever at an offset that compaction has removed from the end of the bucket',
-    file: 'src/cluster/tier/bucket-reader.ts',
+    file: 'src/tiering/leader/bucket-reader.ts',
     text: 'if (count === 0) slice.nextOffset = history.endOffset',
   },
   {
@@ -94,30 +94,30 @@ export const tierMutants: readonly Mutant[] = [
   },
   {
     breaks: 'a mount has a lower leader epoch than its records',
-    file: 'src/cluster/tier/take-over.ts',
+    file: 'src/tiering/leader/take-over.ts',
     text: 'if (replica.term <= epoch) return replica.raiseTerm(epoch + 1)',
   },
   {
     breaks: 'a restored backup writes to the bucket of its original',
-    file: 'src/broker/tiering/running-tiering.ts',
+    file: 'src/tiering/running-tiering.ts',
     text: 'context.settings.value(REMOTE_READ_ONLY)',
     instead: 'config.value(REMOTE_READ_ONLY)',
   },
   {
     breaks: 'a deleted topic leaves the bucket without its delay',
-    file: 'src/cluster/tier/purges.ts',
+    file: 'src/tiering/leader/purges.ts',
     text: 'waitedMs < settings.deleteDelayMs',
     instead: 'false',
   },
   {
     breaks: 'a consumer gets the records that a clone has merged into a piece',
-    file: 'src/cluster/tier/bucket-reader.ts',
+    file: 'src/tiering/leader/bucket-reader.ts',
     text: 'this.#limitOf(tier, wanted.limit)',
     instead: 'wanted.limit',
   },
   {
     breaks: 'an adoption drops the records of a copy without a word',
-    file: 'src/cluster/tier/adoption.ts',
+    file: 'src/tiering/leader/adoption.ts',
     text: 'losses.length > 0 && !isForced',
     instead: 'false',
   },

@@ -4,8 +4,8 @@
  * @module-tag system
  */
 import { expect, onTestFinished, test } from 'vitest'
-import { loadConfig } from '../../src/broker/settings/load.ts'
 import { allSettings } from '../../src/services/catalogue.ts'
+import { loadConfig } from '../../src/settings/load.ts'
 import { AUTHORIZER, passwordOf, passwordsOf } from '../support/console-users.ts'
 import { NbdClient } from '../support/nbd-client.ts'
 import { NfsClient } from '../support/nfs-client.ts'

@@ -1,6 +1,6 @@
 /** A replicated state machine that counts. Each record adds one to the count of the user in its key. */
-import type { StateMachine } from '../../src/broker/internal-topics/internal-topic.ts'
-import type { Replay, ReplicatedLog } from '../../src/cluster/partitions/replicated-log.ts'
+import type { StateMachine } from '../../src/state-machines/internal-topic.ts'
+import type { Replay, ReplicatedLog } from '../../src/state-machines/replicated-log.ts'
 
 export function open(log: ReplicatedLog): Counts {
   return new Counts(log)

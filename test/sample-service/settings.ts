@@ -1,6 +1,7 @@
 /** The settings of the guestbook. */
-import { int } from '../../src/broker/settings/setting.ts'
+
 import { endpoints } from '../../src/services/endpoints.ts'
+import { int } from '../../src/settings/setting.ts'
 
 export const settings = {
   'loggerhead.guestbook.listeners': endpoints('http://localhost:8400', {

@@ -8,7 +8,7 @@
 import { X509Certificate } from 'node:crypto'
 import type { MemoryConnection } from '../../src/base/memory/memory-connection.ts'
 import type { Random } from '../../src/base/random.ts'
-import '../../src/broker/certificates/certificate-renewer.ts'
+import '../../src/certificates/certificate-renewer.ts'
 import type { BrokerSettings } from '../../src/embedded/settings.ts'
 import '../../src/server/challenge-port.ts'
 import { useInstantCrypto } from '../support/instant-crypto.ts'

@@ -5,7 +5,7 @@
 import { silentLogger } from '../../src/base/logger.ts'
 import type { Random } from '../../src/base/random.ts'
 import { type Broker, startBroker } from '../../src/broker/broker.ts'
-import type { Config } from '../../src/broker/settings/load.ts'
+import type { Config } from '../../src/settings/load.ts'
 import { ForeignFolderError } from '../../src/storage/directory/data-folder.ts'
 import { SimulatedHost, type Simulation } from './simulation.ts'
 

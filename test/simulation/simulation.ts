@@ -17,10 +17,10 @@ import { SERVICES } from '../../src/services/index.ts'
 // and hours of simulated time could pass. So they are loaded in advance.
 import '../../src/storage/btree/btree.ts'
 import '../../src/storage/engine/memory-engine.ts'
-import '../../src/broker/blobs/blobs.ts'
-import '../../src/broker/insight/views.ts'
-import '../../src/broker/internal-topics/partition-shared-log.ts'
-import '../../src/broker/kv/running-store.ts'
+import '../../src/blob-log/node/blobs.ts'
+import '../../src/broker/introspection/views.ts'
+import '../../src/state-machines/partition-shared-log.ts'
+import '../../src/kv/node/running-store.ts'
 import '../../src/kv/backup/store-moment.ts'
 import '../../src/broker/service-clients/service-clients.ts'
 import '../../src/server/tcp-port.ts'
@@ -44,7 +44,7 @@ const ofConsole = [
   import('../../src/services/console/api.ts'),
   import('../../src/services/console/routes.ts'),
 ]
-const tiering = import('../../src/broker/tiering/running-tiering.ts')
+const tiering = import('../../src/tiering/running-tiering.ts')
 await Promise.all([preload(SERVICES), tiering, ...ofConsole, ...SCHEMA_TYPES.map(loadFormat)])
 
 /** The longest time that an operation of a disk and a message between two hosts take. */

@@ -1,9 +1,9 @@
 import { nodeClock } from '../../src/base/node/node-clock.ts'
-import { ResponseMemory } from '../../src/broker/connections/response-memory.ts'
-import type { BrokerContext } from '../../src/broker/context.ts'
+import type { BrokerContext } from '../../src/broker/dispatch/broker-context.ts'
 import { RequestResources } from '../../src/broker/requests/request-resources.ts'
 import { RequestScheduler } from '../../src/broker/requests/request-scheduler.ts'
-import type { Config } from '../../src/broker/settings/load.ts'
+import { ResponseMemory } from '../../src/broker/requests/response-memory.ts'
+import type { Config } from '../../src/settings/load.ts'
 
 /** Returns the part of a broker that a dispatcher needs by itself: no topics, no access rules. */
 export function bareContext(config: Config): BrokerContext {

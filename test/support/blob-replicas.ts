@@ -1,6 +1,6 @@
 /** Looks into the replicas of a blob log. */
 import { crc32 } from 'node:zlib'
-import type { HostedReplica } from '../../src/broker/blobs/hosted-replica.ts'
+import type { HostedReplica } from '../../src/blob-log/node/hosted-replica.ts'
 import type { Broker } from '../../src/broker/broker.ts'
 
 /** Returns a broker's partition of a blob log, if it has one. */

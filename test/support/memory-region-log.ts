@@ -1,6 +1,6 @@
 /** A log of a key-value region in memory, whose commands are committed at once. */
 import { KvError } from '../../src/kv/errors.ts'
-import type { LoggedCommand, RegionLog } from '../../src/kv/region/region-log.ts'
+import type { LoggedCommand, RegionLog } from '../../src/kv/replica/region-log.ts'
 
 /** Number of commands in each part that `read` yields. */
 const PART = 10

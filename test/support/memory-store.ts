@@ -3,7 +3,7 @@ import type { LimitValues } from '../../src/kv/limits.ts'
 import { encodeCommand, type NewCommand } from '../../src/kv/machine/command.ts'
 import type { Session } from '../../src/kv/machine/sessions.ts'
 import { TxnRequest } from '../../src/kv/messages.ts'
-import type { Region } from '../../src/kv/region/region.ts'
+import type { Region } from '../../src/kv/replica/region.ts'
 import type { KvStore } from '../../src/kv/server/kv-store.ts'
 import {
   decodeMessage,

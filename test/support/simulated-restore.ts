@@ -1,5 +1,6 @@
 /** Does on simulated machines what the commands in `docs/guides/backup.md` do. */
 
+import { type BackedUp, backUp } from '../../src/backup/backup.ts'
 import type { Clock } from '../../src/base/clock.ts'
 import type { Disk } from '../../src/base/disk.ts'
 import { MemoryDisk } from '../../src/base/memory/memory-disk.ts'
@@ -8,7 +9,6 @@ import { electLeaders } from '../../src/client/admin/elections.ts'
 import type { KafkaClient } from '../../src/client/kafka-client.ts'
 import { recoverQuorum } from '../../src/cluster/membership/recover-quorum.ts'
 import { ElectionType } from '../../src/protocol/messages/elect-leaders.ts'
-import { type BackedUp, backUp } from '../../src/storage/directory/backup.ts'
 import { requireIdentity } from '../../src/storage/directory/data-folder.ts'
 import type { SimulatedHost } from '../simulation/simulation.ts'
 import type { Numbers } from './backup-witness.ts'

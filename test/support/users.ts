@@ -1,9 +1,9 @@
 /** The users of a broker, for tests without one. */
 import type { Clock } from '../../src/base/clock.ts'
 import { SeededRandom } from '../../src/base/random.ts'
-import { Users } from '../../src/broker/logins/users.ts'
-import type { Config } from '../../src/broker/settings/load.ts'
+import { Users } from '../../src/broker/authentication/users.ts'
 import type { Metadata } from '../../src/cluster/metadata/metadata.ts'
+import type { Config } from '../../src/settings/load.ts'
 import { ManualClock } from './manual-clock.ts'
 
 export function usersOf(config: Config, { credentials }: Metadata, clock: Clock = new ManualClock()): Users {

@@ -12,7 +12,9 @@ export interface Query<Data> {
   readonly isStale?: boolean
 }
 
-/** Returns the output of a route, and reads it again after each change. Without an input, it reads nothing. */
+/**
+ * Returns the output of a route, and reads it again after each change. Without an input, it reads nothing.
+ */
 export function useQuery<Name extends GetRoute>(
   name: Name,
   input: Input<Name> | undefined,

@@ -1,7 +1,7 @@
 /**
- * Keeps the one stream of this tab, which has all that its components watch; see `console/live` in the broker.
- * The stream opens again when the watches change or the connection breaks, and is closed while the tab is
- * hidden.
+ * Keeps the one stream of this tab, which has all that its components watch; see `console/live` in the
+ * broker. The stream opens again when the watches change or the connection breaks, and is closed while the
+ * tab is hidden.
  */
 import { ApiError, changes, DISCONNECTED, errorOf, stream } from './api.ts'
 import { Store } from './store.ts'

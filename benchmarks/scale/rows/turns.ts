@@ -4,6 +4,8 @@
  * The replicas of a whole cluster do not fit in one process. So only three brokers run, each with its full
  * share of the replicas. The others exist as their replicas in the metadata, and as their claims.
  */
+
+import { CUT_FILE, REQUEST_FILE, removeCutFile } from '../../../src/backup/cut-files.ts'
 import { replaceFile } from '../../../src/base/disk.ts'
 import { placeReplicas } from '../../../src/cluster/controller/placement.ts'
 import { type MetadataChange, newPartition } from '../../../src/cluster/metadata/metadata-records.ts'
@@ -12,7 +14,6 @@ import { DescribeTopicPartitions } from '../../../src/protocol/messages/describe
 import { ElectLeaders } from '../../../src/protocol/messages/elect-leaders.ts'
 import { Metadata } from '../../../src/protocol/messages/metadata.ts'
 import { newUuid } from '../../../src/protocol/uuid.ts'
-import { CUT_FILE, REQUEST_FILE, removeCutFile } from '../../../src/storage/directory/cut-files.ts'
 import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
 import { addPartitions, controllerOf, placeable, QUIET } from '../large-cluster.ts'
 import { figure, type Row, type Scenario, type Size } from '../scenario.ts'

@@ -40,18 +40,18 @@ import { expectsResponse } from '../../protocol/expects-response.ts'
 import { FrameAssembler } from '../../protocol/frame.ts'
 import { ownerOf } from '../../security/authorizer.ts'
 import type { Login } from '../../security/sasl/mechanism.ts'
-import type { LoginGate } from '../logins/login-gate.ts'
-import type { EncodedResponse, RequestDispatcher } from '../requests/dispatch.ts'
-import type { Handler } from '../requests/handler.ts'
-import type { LimitHits } from '../requests/limit-hits.ts'
+import type { LimitHits } from '../../settings/limit-hits.ts'
+import type { EncodedResponse, RequestDispatcher } from '../dispatch/dispatch.ts'
+import type { Handler } from '../dispatch/handler.ts'
+import { ConnectionUsage } from '../requests/connection-usage.ts'
 import type { Held } from '../requests/request-context.ts'
 import { flowOf, type RequestScheduler } from '../requests/request-scheduler.ts'
+import type { ResponseMemory } from '../requests/response-memory.ts'
 import { ANONYMOUS, type ClientSoftware, type LoginDialog, type Session } from '../requests/session.ts'
 import type { ConnectionLimits } from './connection-limits.ts'
 import { ConnectionMute } from './connection-mute.ts'
 import { ConnectionRequests, IN_FLIGHT_MIN } from './connection-requests.ts'
 import { ConnectionResponses } from './connection-responses.ts'
-import { ConnectionUsage } from './connection-usage.ts'
 import { ConnectionWaiters } from './connection-waiters.ts'
 import {
   type CloseCounters,
@@ -59,9 +59,9 @@ import {
   ConnectionWatch,
   type WatchedConnection,
 } from './connection-watch.ts'
+import type { LoginGate } from './login-gate.ts'
 import { ReadWindow } from './read-window.ts'
 import type { RequestMemory } from './request-memory.ts'
-import type { ResponseMemory } from './response-memory.ts'
 
 const SIZE_BYTES = 4
 /** The assembler copies what it is given, and may stop again after one request. */

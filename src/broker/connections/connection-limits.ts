@@ -1,5 +1,5 @@
 /** Reads the limits for each connection from the settings. */
-import type { SettingsReader } from '../settings/broker-settings.ts'
+import type { SettingsReader } from '../../settings/broker-settings.ts'
 
 export interface ConnectionLimits {
   readonly frameBytesMax: number

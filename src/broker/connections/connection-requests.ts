@@ -9,7 +9,7 @@
  * - A connection without requests may always send one of a few KiB, whatever the others hold.
  */
 import type { Clock } from '../../base/clock.ts'
-import type { LimitHits } from '../requests/limit-hits.ts'
+import type { LimitHits } from '../../settings/limit-hits.ts'
 import type { ConnectionLimits } from './connection-limits.ts'
 import type { ConnectionMute } from './connection-mute.ts'
 import type { Claim } from './overdraft.ts'

@@ -5,10 +5,10 @@
 
 import type { BufferRef } from '../../base/buffer-pool.ts'
 import type { Connection } from '../../base/network.ts'
-import type { LimitHits } from '../requests/limit-hits.ts'
+import type { LimitHits } from '../../settings/limit-hits.ts'
 import type { Held } from '../requests/request-context.ts'
+import { type ResponseMemory, SHARE_BYTES } from '../requests/response-memory.ts'
 import type { ConnectionLimits } from './connection-limits.ts'
-import { type ResponseMemory, SHARE_BYTES } from './response-memory.ts'
 
 export interface ConnectionResponsesOptions {
   connection: Connection

@@ -3,7 +3,7 @@ import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { isPromise } from '../../base/built-ins.ts'
 import { RequestResources } from '../requests/request-resources.ts'
 import { RequestScheduler } from '../requests/request-scheduler.ts'
-import { ResponseMemory } from './response-memory.ts'
+import { ResponseMemory } from '../requests/response-memory.ts'
 import { SlowReaderEvictor } from './slow-readers.ts'
 
 const fetcher = { user: '', clientHost: '', isClosed: false, onClose: () => () => {} }

@@ -4,8 +4,8 @@
  * are.
  */
 import type { Clock, Timer } from '../../base/clock.ts'
+import type { ResponseMemory } from '../requests/response-memory.ts'
 import type { WatchedConnection } from './connection-watch.ts'
-import type { ResponseMemory } from './response-memory.ts'
 
 /** While the memory is overdrawn, a client must read something in this time, */
 const STALLED_MS = 2_000

@@ -3,13 +3,13 @@
 import type { Clock } from '../../base/clock.ts'
 import { ErrorCode, type ErrorName } from '../../protocol/errors.ts'
 import type { AnyApi } from '../../protocol/schema.ts'
-import type { HandlerContext } from '../context.ts'
+import { SERVICE_LISTENER } from '../../settings/listeners.ts'
+import type { HandlerContext } from '../dispatch/broker-context.ts'
 import { errorDepth } from '../requests/error-depth.ts'
 import { isAbout, type Part, type Refusal } from '../requests/refusal.ts'
 import type { AnyBody } from '../requests/request-context.ts'
 import type { ResponseShape } from '../requests/response-shape.ts'
 import type { Session } from '../requests/session.ts'
-import { SERVICE_LISTENER } from '../settings/listeners.ts'
 
 /** Restricts a fault to certain requests. */
 export interface FaultOptions {

@@ -8,10 +8,10 @@
 import { ShareAcknowledge } from '../../protocol/messages/share-acknowledge.ts'
 import { ShareFetch } from '../../protocol/messages/share-fetch.ts'
 import type { AnyApi, RequestOf } from '../../protocol/schema.ts'
-import type { Call } from '../context.ts'
+import type { Call } from '../dispatch/broker-context.ts'
 import { putIn, type Refusal, takeOut } from '../requests/refusal.ts'
 import type { AnyBody } from '../requests/request-context.ts'
-import { OPEN_EPOCH, type ShareSession } from '../sharing/sessions.ts'
+import { OPEN_EPOCH, type ShareSession } from '../share-groups/sessions.ts'
 
 type Request = RequestOf<typeof ShareFetch>
 type Topics = readonly { topicId: string; partitions: readonly { partitionIndex: number }[] }[]

@@ -5,7 +5,7 @@ import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
 import { Fetch } from '../../protocol/messages/fetch.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { buildEndTransactionMarker } from '../../protocol/record-control.ts'
-import { RACK_AWARE_SELECTOR } from '../settings/broker-settings.ts'
+import { RACK_AWARE_SELECTOR } from '../../settings/broker-settings.ts'
 import { readCommitted } from './read-committed.ts'
 
 test('reads again if segments are removed between the batches and their transactions', async () => {

@@ -6,7 +6,7 @@ import type { Partition } from '../../cluster/partitions/partition.ts'
 import { errorName } from '../../protocol/errors.ts'
 import { Fetch } from '../../protocol/messages/fetch.ts'
 import { buildBatch } from '../../protocol/record.ts'
-import { RACK_AWARE_SELECTOR } from '../settings/broker-settings.ts'
+import { RACK_AWARE_SELECTOR } from '../../settings/broker-settings.ts'
 
 const NODES = [1, 2, 3]
 const rackOf = (nodeId: number) => `rack ${nodeId}`

@@ -9,8 +9,8 @@
  */
 
 import type { Partition } from '../../cluster/partitions/partition.ts'
+import { RACK_AWARE_SELECTOR } from '../../settings/broker-settings.ts'
 import type { BrokerCore } from '../requests/request-context.ts'
-import { RACK_AWARE_SELECTOR } from '../settings/broker-settings.ts'
 
 type Broker = Pick<BrokerCore, 'cluster' | 'config'>
 

@@ -11,9 +11,9 @@ import { ListOffsets } from '../../protocol/messages/list-offsets.ts'
 import { OffsetForLeaderEpoch } from '../../protocol/messages/offset-for-leader-epoch.ts'
 import { buildBatch, readRecords } from '../../protocol/record.ts'
 import { batchPositions } from '../../protocol/record-batch.ts'
-import { Draft } from '../../storage/remote/draft.ts'
-import { PieceBuilder } from '../../storage/remote/piece.ts'
-import { RACK_AWARE_SELECTOR } from '../settings/broker-settings.ts'
+import { RACK_AWARE_SELECTOR } from '../../settings/broker-settings.ts'
+import { Draft } from '../../tiering/format/draft.ts'
+import { PieceBuilder } from '../../tiering/format/piece.ts'
 
 const SYSTEM = { tags: ['system'] }
 const range = (length: number) => Array.from({ length }, (_, i) => i)

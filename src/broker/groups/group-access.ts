@@ -7,11 +7,11 @@ import type { InternalTopic } from '../../coordinator/groups/streams/topology.ts
 import { ErrorCode, errorName, KafkaError, shortened } from '../../protocol/errors.ts'
 import { Operation } from '../../security/acl.ts'
 import { ownerOf } from '../../security/authorizer.ts'
+import type { TopicCreation } from '../admin/topic-creation.ts'
 import { hasRules, isAllowedOnTopic, isGrantedOnTopic, mayCreateTopic } from '../requests/access.ts'
 import { groupOperations } from '../requests/authorized-operations.ts'
 import type { BrokerCore, RequestContext } from '../requests/request-context.ts'
 import { type WireError, wireErrorOf } from '../requests/wire-error.ts'
-import type { TopicCreation } from '../topic-creation.ts'
 
 type GroupRequestContext = RequestContext<{
   readonly groups: GroupCoordinator

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { ManualClock } from '../../../test/support/manual-clock.ts'
 import { openOneLog } from '../../../test/support/one-log.ts'
 import { serve } from '../../../test/support/one-partition.ts'
-import { PartitionReplicatedLog } from '../../cluster/partitions/partition-replicated-log.ts'
+import { PartitionReplicatedLog } from '../../state-machines/partition-replicated-log.ts'
 import { PartitionCoordinatorLog } from './partition-coordinator-log.ts'
 
 test('a coordinator writes only in its own term, even if this broker leads again in a later one', async () => {

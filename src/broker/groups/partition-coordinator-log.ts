@@ -1,12 +1,12 @@
 /** Lets a coordinator use a replicated log for one term, with the transactions of its partition. */
 import type { Partition } from '../../cluster/partitions/partition.ts'
-import type { PartitionReplicatedLog } from '../../cluster/partitions/partition-replicated-log.ts'
 import type { CoordinatorLog } from '../../coordinator/coordinator-log.ts'
 import type { KafkaError } from '../../protocol/errors.ts'
 import type { LoggedEntry, NewRecord } from '../../protocol/logged-entry.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import type { Producer } from '../../protocol/record-batch.ts'
 import type { TransactionEnd } from '../../protocol/record-control.ts'
+import type { PartitionReplicatedLog } from '../../state-machines/partition-replicated-log.ts'
 
 /** The partition log in which one coordinator stores its records. */
 export class PartitionCoordinatorLog implements CoordinatorLog {

@@ -11,6 +11,7 @@ import type { Logger } from '../../base/logger.ts'
 import type { World } from '../../base/world.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import { GROUP_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_TOPIC } from '../../protocol/internal/topic-names.ts'
+import type { Config } from '../../settings/load.ts'
 import {
   BLOBS_ENGINE_FOLDER,
   type EngineKind,
@@ -25,7 +26,6 @@ import type { EngineStats, KeyValueEngine } from '../../storage/engine.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import type { StateKind, StateOwner } from '../../storage/state/partition-state.ts'
 import { reportingRebuilds, StateEngine } from '../../storage/state/state-engine.ts'
-import type { Config } from '../settings/load.ts'
 
 export interface StateEnginesOptions extends Pick<World, 'clock'> {
   config: Config

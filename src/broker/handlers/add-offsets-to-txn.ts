@@ -5,9 +5,9 @@
 import { KafkaError } from '../../protocol/errors.ts'
 import { AddOffsetsToTxn } from '../../protocol/messages/add-offsets-to-txn.ts'
 import { Operation, ResourceType } from '../../security/acl.ts'
-import { offsetsTopic } from '../internal-topics/broker-topics.ts'
+import { offsetsTopic } from '../../state-machines/broker-topics.ts'
+import { handler } from '../dispatch/handler.ts'
 import { isGranted } from '../requests/access.ts'
-import { handler } from '../requests/handler.ts'
 import { requireTransactionRight } from '../requests/transaction-access.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 

@@ -4,7 +4,7 @@
  */
 import { KafkaError } from '../../protocol/errors.ts'
 import { AddRaftVoter } from '../../protocol/messages/add-raft-voter.ts'
-import { handler } from '../requests/handler.ts'
+import { handler } from '../dispatch/handler.ts'
 import { outcomeOf } from '../requests/wire-error.ts'
 import { requireCluster } from './remove-raft-voter.ts'
 

@@ -9,8 +9,8 @@
 import type { QuotaAlteration } from '../../cluster/controller/client-quota-alteration.ts'
 import { type QuotaEntity, quotaEntityKey, sortedEntity } from '../../cluster/metadata/client-quotas.ts'
 import { AlterClientQuotas } from '../../protocol/messages/alter-client-quotas.ts'
-import type { HandlerContext } from '../context.ts'
-import { handler } from '../requests/handler.ts'
+import type { HandlerContext } from '../dispatch/broker-context.ts'
+import { handler } from '../dispatch/handler.ts'
 import { budgetOf } from '../requests/metered-request.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 

@@ -5,9 +5,9 @@
  */
 import { AlterConfigs } from '../../protocol/messages/alter-configs.ts'
 import type { Decoded } from '../../protocol/schema.ts'
-import { alterEach } from '../requests/alteration-responses.ts'
-import { handler } from '../requests/handler.ts'
-import type { Alteration } from '../settings/alter.ts'
+import type { Alteration } from '../../settings/alter.ts'
+import { alterEach } from '../admin/alteration-responses.ts'
+import { handler } from '../dispatch/handler.ts'
 
 export const alterConfigs = handler(AlterConfigs, {
   versions: [0, 2],

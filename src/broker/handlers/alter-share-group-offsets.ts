@@ -15,11 +15,11 @@ import { offsetsBetween } from '../../protocol/offset-gaps.ts'
 import { ZERO_UUID } from '../../protocol/schema.ts'
 import { Operation } from '../../security/acl.ts'
 import { ownerOf } from '../../security/authorizer.ts'
-import type { BrokerContext } from '../context.ts'
+import type { BrokerContext } from '../dispatch/broker-context.ts'
+import { handler } from '../dispatch/handler.ts'
 import { requireClusterRight } from '../requests/access.ts'
-import { handler } from '../requests/handler.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
-import { NO_ERROR } from '../sharing/acknowledge.ts'
+import { NO_ERROR } from '../share-groups/acknowledge.ts'
 
 const noSuchPartition = (topic: string, index: number) =>
   new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', `There is no partition ${index} of topic ${topic}.`)

@@ -12,8 +12,8 @@
  */
 import { clipped, ErrorCode } from '../../protocol/errors.ts'
 import { ApiVersions } from '../../protocol/messages/api-versions.ts'
+import { type Handler, handler } from '../dispatch/handler.ts'
 import { describeFeatures } from '../requests/features.ts'
-import { type Handler, handler } from '../requests/handler.ts'
 
 export const apiVersions: Handler = handler(ApiVersions, {
   versions: [0, 5],

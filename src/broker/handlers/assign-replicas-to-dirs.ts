@@ -7,8 +7,8 @@
 
 import { ErrorCode } from '../../protocol/errors.ts'
 import { AssignReplicasToDirs } from '../../protocol/messages/assign-replicas-to-dirs.ts'
-import type { HandlerContext } from '../context.ts'
-import { handler } from '../requests/handler.ts'
+import type { HandlerContext } from '../dispatch/broker-context.ts'
+import { handler } from '../dispatch/handler.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
 export const assignReplicasToDirs = handler(AssignReplicasToDirs, {

@@ -1,8 +1,8 @@
 /** ConsumerGroupDescribe: returns the state of consumer groups, and each member's assignment and target. */
 import { BLANK_CONSUMER_DESCRIPTION } from '../../coordinator/groups/group-describer.ts'
 import { ConsumerGroupDescribe } from '../../protocol/messages/consumer-group-describe.ts'
+import { handler } from '../dispatch/handler.ts'
 import { describedFor, offersProtocol } from '../groups/group-access.ts'
-import { handler } from '../requests/handler.ts'
 import { budgetOf } from '../requests/metered-request.ts'
 
 export const consumerGroupDescribe = handler(ConsumerGroupDescribe, {

@@ -3,6 +3,7 @@
  * partitions (KIP-848). The broker assigns them (`coordinator/groups/consumer/consumer-group`).
  */
 import { ConsumerGroupHeartbeat } from '../../protocol/messages/consumer-group-heartbeat.ts'
+import { handler } from '../dispatch/handler.ts'
 import {
   heartbeatErrorOf,
   heartbeatRoundTripOf,
@@ -11,7 +12,6 @@ import {
   viewerOf,
 } from '../groups/group-access.ts'
 import { groupContextOf } from '../groups/group-context.ts'
-import { handler } from '../requests/handler.ts'
 
 export const consumerGroupHeartbeat = handler(ConsumerGroupHeartbeat, {
   versions: [0, 1],

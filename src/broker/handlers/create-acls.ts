@@ -3,9 +3,9 @@ import { createAcls as decide } from '../../cluster/controller/acl-alteration.ts
 import { ErrorCode } from '../../protocol/errors.ts'
 import { CreateAcls } from '../../protocol/messages/create-acls.ts'
 import { Operation } from '../../security/acl.ts'
+import { handler } from '../dispatch/handler.ts'
 import { mayAlterCluster } from '../requests/access.ts'
 import { logChangedAcls, requireAclRight } from '../requests/acl-requests.ts'
-import { handler } from '../requests/handler.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
 export const createAcls = handler(CreateAcls, {

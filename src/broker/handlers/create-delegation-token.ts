@@ -9,12 +9,17 @@ import type { Decoded } from '../../protocol/schema.ts'
 import { ACCESS_KEY_TYPE } from '../../security/access-keys.ts'
 import { Operation, ResourceType } from '../../security/acl.ts'
 import { sourceOfUser } from '../../security/credentials.ts'
-import type { HandlerContext } from '../context.ts'
-import { createAccessKey, mayCreateKey } from '../logins/access-keys.ts'
+import { createAccessKey, mayCreateKey } from '../authentication/access-keys.ts'
+import {
+  isTokenRequestAllowed,
+  principalOf,
+  splitPrincipal,
+  USER_TYPE,
+} from '../authentication/token-requests.ts'
+import type { HandlerContext } from '../dispatch/broker-context.ts'
+import { handler } from '../dispatch/handler.ts'
 import { isAllowed, isGranted } from '../requests/access.ts'
-import { handler } from '../requests/handler.ts'
 import type { Session } from '../requests/session.ts'
-import { isTokenRequestAllowed, principalOf, splitPrincipal, USER_TYPE } from '../requests/token-requests.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
 type Request = Decoded<typeof CreateDelegationToken.request.fields>

@@ -9,9 +9,9 @@ import {
   type CreatePartitionsTopicResult,
 } from '../../protocol/messages/create-partitions.ts'
 import { ownerOf } from '../../security/authorizer.ts'
-import type { HandlerContext } from '../context.ts'
-import { checkNewPartitions } from '../partition-count.ts'
-import { handler } from '../requests/handler.ts'
+import { checkNewPartitions } from '../admin/partition-count.ts'
+import type { HandlerContext } from '../dispatch/broker-context.ts'
+import { handler } from '../dispatch/handler.ts'
 import { budgetOf } from '../requests/metered-request.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 

@@ -18,12 +18,12 @@ import {
 } from '../../protocol/messages/create-topics.ts'
 import { Operation } from '../../security/acl.ts'
 import { ownerOf } from '../../security/authorizer.ts'
-import type { HandlerContext } from '../context.ts'
-import type { WantedTopic } from '../internal-topics/topic-admin.ts'
-import { checkNewPartitions } from '../partition-count.ts'
+import { type DescribedConfig, describeTopic } from '../../settings/describe.ts'
+import type { WantedTopic } from '../../state-machines/topic-admin.ts'
+import { checkNewPartitions } from '../admin/partition-count.ts'
+import type { HandlerContext } from '../dispatch/broker-context.ts'
+import { handler } from '../dispatch/handler.ts'
 import { isAllowedOnTopic } from '../requests/access.ts'
-import { handler } from '../requests/handler.ts'
-import { type DescribedConfig, describeTopic } from '../settings/describe.ts'
 
 export const createTopics = handler(CreateTopics, {
   versions: [2, 7],

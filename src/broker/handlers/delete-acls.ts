@@ -3,9 +3,9 @@ import { deleteAcls as decide } from '../../cluster/controller/acl-alteration.ts
 import { ErrorCode } from '../../protocol/errors.ts'
 import { DeleteAcls } from '../../protocol/messages/delete-acls.ts'
 import { Operation } from '../../security/acl.ts'
+import { handler } from '../dispatch/handler.ts'
 import { mayAlterCluster } from '../requests/access.ts'
 import { aclFilterOf, logChangedAcls, requireAclRight } from '../requests/acl-requests.ts'
-import { handler } from '../requests/handler.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
 const SUCCESS = { errorCode: ErrorCode.NONE, errorMessage: null }

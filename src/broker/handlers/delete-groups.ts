@@ -1,6 +1,6 @@
 /** DeleteGroups: deletes empty groups and their offsets. */
 import { DeleteGroups } from '../../protocol/messages/delete-groups.ts'
-import { handler } from '../requests/handler.ts'
+import { handler } from '../dispatch/handler.ts'
 import { budgetOf } from '../requests/metered-request.ts'
 
 export const deleteGroups = handler(DeleteGroups, {

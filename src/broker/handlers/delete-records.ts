@@ -4,8 +4,8 @@
  */
 
 import { DeleteRecords, type DeleteRecordsPartition } from '../../protocol/messages/delete-records.ts'
-import type { HandlerContext } from '../context.ts'
-import { handler } from '../requests/handler.ts'
+import type { HandlerContext } from '../dispatch/broker-context.ts'
+import { handler } from '../dispatch/handler.ts'
 import { budgetOf } from '../requests/metered-request.ts'
 import { mergeRepeatedPartitions } from '../requests/repeated-partitions.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'

@@ -1,7 +1,7 @@
 /** DeleteShareGroupState: deletes the states of share partitions, for a group coordinator. */
 import { DeleteShareGroupState } from '../../protocol/messages/delete-share-group-state.ts'
-import { handler } from '../requests/handler.ts'
-import { serveStates } from '../sharing/state-requests.ts'
+import { handler } from '../dispatch/handler.ts'
+import { serveStates } from '../share-groups/state-requests.ts'
 
 export const deleteShareGroupState = handler(DeleteShareGroupState, {
   versions: [0, 0],

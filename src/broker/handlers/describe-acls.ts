@@ -3,8 +3,8 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { DescribeAcls } from '../../protocol/messages/describe-acls.ts'
 import { Operation } from '../../security/acl.ts'
 import { matchesAcl } from '../../security/acl-filter.ts'
+import { handler } from '../dispatch/handler.ts'
 import { aclFilterOf, requireAclRight } from '../requests/acl-requests.ts'
-import { handler } from '../requests/handler.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
 export const describeAcls = handler(DescribeAcls, {

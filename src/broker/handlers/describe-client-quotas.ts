@@ -2,7 +2,7 @@
 import { QuotaKey } from '../../cluster/controller/client-quota-alteration.ts'
 import type { QuotaValues } from '../../cluster/metadata/client-quotas.ts'
 import { DescribeClientQuotas } from '../../protocol/messages/describe-client-quotas.ts'
-import { handler } from '../requests/handler.ts'
+import { handler } from '../dispatch/handler.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
 export const describeClientQuotas = handler(DescribeClientQuotas, {

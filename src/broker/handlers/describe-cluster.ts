@@ -8,10 +8,10 @@ import type { Cluster } from '../../cluster/cluster.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { DescribeCluster, type DescribeClusterMember } from '../../protocol/messages/describe-cluster.ts'
 import { Operation } from '../../security/acl.ts'
+import { handler } from '../dispatch/handler.ts'
 import { isAllowedOnCluster } from '../requests/access.ts'
 import { clusterOperations, NOT_ASKED } from '../requests/authorized-operations.ts'
 import { brokerAddresses, fencedAddresses } from '../requests/broker-addresses.ts'
-import { handler } from '../requests/handler.ts'
 
 /** The endpoint type of brokers. */
 const BROKERS = 1

@@ -7,11 +7,6 @@ import {
   type DescribeConfigsResource,
   type DescribeConfigsResult,
 } from '../../protocol/messages/describe-configs.ts'
-import { findTopicNameFault } from '../../storage/log/segment-names.ts'
-import type { BrokerContext, HandlerContext } from '../context.ts'
-import { handler } from '../requests/handler.ts'
-import { budgetOf } from '../requests/metered-request.ts'
-import { wireErrorOf } from '../requests/wire-error.ts'
 import {
   type DescribedConfig,
   describeAllBrokers,
@@ -20,7 +15,12 @@ import {
   describeGroup,
   describeLoggers,
   describeTopic,
-} from '../settings/describe.ts'
+} from '../../settings/describe.ts'
+import { findTopicNameFault } from '../../storage/log/segment-names.ts'
+import type { BrokerContext, HandlerContext } from '../dispatch/broker-context.ts'
+import { handler } from '../dispatch/handler.ts'
+import { budgetOf } from '../requests/metered-request.ts'
+import { wireErrorOf } from '../requests/wire-error.ts'
 
 export const describeConfigs = handler(DescribeConfigs, {
   versions: [1, 4],

@@ -9,13 +9,13 @@ import { ACCESS_KEY_TYPE } from '../../security/access-keys.ts'
 import { Operation, ResourceType } from '../../security/acl.ts'
 import type { DelegationToken } from '../../security/delegation-tokens.ts'
 import { isRenewer } from '../../security/token-terms.ts'
-import type { HandlerContext } from '../context.ts'
-import { listAccessKeys } from '../logins/access-keys.ts'
+import { listAccessKeys } from '../authentication/access-keys.ts'
+import type { IssuedToken } from '../authentication/token-issuer.ts'
+import { isTokenRequestAllowed, principalOf, splitPrincipal } from '../authentication/token-requests.ts'
+import type { HandlerContext } from '../dispatch/broker-context.ts'
+import { handler } from '../dispatch/handler.ts'
 import { isAllowed } from '../requests/access.ts'
-import { handler } from '../requests/handler.ts'
-import { isTokenRequestAllowed, principalOf, splitPrincipal } from '../requests/token-requests.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
-import type { IssuedToken } from '../token-issuer.ts'
 
 export const describeDelegationToken = handler(DescribeDelegationToken, {
   versions: [1, 3],

@@ -1,8 +1,8 @@
 /** DescribeGroups: returns the state and the members of classic groups, and up to v5 also of the others. */
 import { ErrorCode } from '../../protocol/errors.ts'
 import { DescribeGroups } from '../../protocol/messages/describe-groups.ts'
+import { handler } from '../dispatch/handler.ts'
 import { groupOperations } from '../requests/authorized-operations.ts'
-import { handler } from '../requests/handler.ts'
 import { budgetOf } from '../requests/metered-request.ts'
 
 export const describeGroups = handler(DescribeGroups, {

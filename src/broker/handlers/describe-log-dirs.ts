@@ -18,8 +18,8 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { DescribeLogDirs } from '../../protocol/messages/describe-log-dirs.ts'
 import type { RequestOf, ResponseOf } from '../../protocol/schema.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
-import type { HandlerContext } from '../context.ts'
-import { handler } from '../requests/handler.ts'
+import type { HandlerContext } from '../dispatch/broker-context.ts'
+import { handler } from '../dispatch/handler.ts'
 
 export const describeLogDirs = handler(DescribeLogDirs, {
   versions: [1, 5],

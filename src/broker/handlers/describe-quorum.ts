@@ -10,7 +10,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { METADATA_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { DescribeQuorum } from '../../protocol/messages/describe-quorum.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
-import { handler } from '../requests/handler.ts'
+import { handler } from '../dispatch/handler.ts'
 
 export const describeQuorum = handler(DescribeQuorum, {
   versions: [0, 2],

@@ -8,13 +8,13 @@ import { KafkaError } from '../../protocol/errors.ts'
 import { DescribeShareGroupOffsets } from '../../protocol/messages/describe-share-group-offsets.ts'
 import { type RequestOf, ZERO_UUID } from '../../protocol/schema.ts'
 import { Operation, ResourceType } from '../../security/acl.ts'
-import type { HandlerContext } from '../context.ts'
+import type { HandlerContext } from '../dispatch/broker-context.ts'
+import { handler } from '../dispatch/handler.ts'
 import { isAllowedOnTopic, isGranted, isGrantedOnTopic } from '../requests/access.ts'
-import { handler } from '../requests/handler.ts'
 import { budgetOf } from '../requests/metered-request.ts'
 import { mergeRepeatedPartitions } from '../requests/repeated-partitions.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
-import { NO_ERROR } from '../sharing/acknowledge.ts'
+import { NO_ERROR } from '../share-groups/acknowledge.ts'
 
 type Asked = RequestOf<typeof DescribeShareGroupOffsets>['groups'][number]
 

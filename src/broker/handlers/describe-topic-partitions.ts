@@ -12,11 +12,11 @@ import { DescribeTopicPartitions } from '../../protocol/messages/describe-topic-
 import { type RequestOf, type ResponseOf, ZERO_UUID } from '../../protocol/schema.ts'
 import { Operation } from '../../security/acl.ts'
 import { findTopicNameFault } from '../../storage/log/segment-names.ts'
-import type { HandlerContext } from '../context.ts'
-import { leadershipOf } from '../partition-leadership.ts'
+import { leadershipOf } from '../admin/partition-leadership.ts'
+import type { HandlerContext } from '../dispatch/broker-context.ts'
+import { handler } from '../dispatch/handler.ts'
 import { isAllowedOnTopic, isGrantedOnTopic } from '../requests/access.ts'
 import { topicOperations } from '../requests/authorized-operations.ts'
-import { handler } from '../requests/handler.ts'
 import { budgetOf } from '../requests/metered-request.ts'
 
 export const describeTopicPartitions = handler(DescribeTopicPartitions, {

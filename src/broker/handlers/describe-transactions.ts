@@ -2,8 +2,8 @@
 
 import { DescribeTransactions } from '../../protocol/messages/describe-transactions.ts'
 import { Operation, ResourceType } from '../../security/acl.ts'
+import { handler } from '../dispatch/handler.ts'
 import { isAllowedOnTopic, isGranted } from '../requests/access.ts'
-import { handler } from '../requests/handler.ts'
 import { budgetOf } from '../requests/metered-request.ts'
 
 export const describeTransactions = handler(DescribeTransactions, {

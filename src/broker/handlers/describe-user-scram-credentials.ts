@@ -6,7 +6,7 @@
 import { ErrorCode, shortened } from '../../protocol/errors.ts'
 import { DescribeUserScramCredentials } from '../../protocol/messages/describe-user-scram-credentials.ts'
 import type { Credentials } from '../../security/credentials.ts'
-import { handler } from '../requests/handler.ts'
+import { handler } from '../dispatch/handler.ts'
 import { budgetOf } from '../requests/metered-request.ts'
 
 export const describeUserScramCredentials = handler(DescribeUserScramCredentials, {

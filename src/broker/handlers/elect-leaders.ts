@@ -7,8 +7,8 @@
  * leader that has all of them. Type 100 is our own: it also begins a partition again that has no copy left.
  *
  * Types 101 to 104 are our own too. The leader of a tiered partition takes over from the leader in another
- * cluster that has last written to the bucket (`cluster/tier/adoption`). Without partitions, they only check
- * that the client sees all topics that may need this.
+ * cluster that has last written to the bucket (`tiering/leader/adoption`). Without partitions, they only
+ * check that the client sees all topics that may need this.
  *
  * With the tagged field `subscription`, the cluster takes over a push subscription of a lost one instead.
  *
@@ -19,14 +19,14 @@
 import { forEachConcurrently } from '../../base/semaphore.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { nodesOf, type TopicImage } from '../../cluster/metadata/metadata.ts'
-import type { AdoptionOptions } from '../../cluster/tier/adoption.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import { ElectionType, ElectLeaders } from '../../protocol/messages/elect-leaders.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
 import { Operation } from '../../security/acl.ts'
-import type { BrokerContext, HandlerContext } from '../context.ts'
+import type { AdoptionOptions } from '../../tiering/leader/adoption.ts'
+import type { BrokerContext, HandlerContext } from '../dispatch/broker-context.ts'
+import { handler } from '../dispatch/handler.ts'
 import { isGrantedOnTopic } from '../requests/access.ts'
-import { handler } from '../requests/handler.ts'
 import { budgetOf } from '../requests/metered-request.ts'
 import { type WireError, wireErrorOf } from '../requests/wire-error.ts'
 

@@ -4,7 +4,7 @@
  */
 import { EndTxn } from '../../protocol/messages/end-txn.ts'
 import { Operation } from '../../security/acl.ts'
-import { handler } from '../requests/handler.ts'
+import { handler } from '../dispatch/handler.ts'
 import { requireTransactionRight } from '../requests/transaction-access.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 

@@ -3,9 +3,9 @@
  * renewers can do it. It also deletes the access keys of the S3 API; see `security/access-keys`.
  */
 import { ExpireDelegationToken } from '../../protocol/messages/expire-delegation-token.ts'
-import { deleteAccessKey, keyIdIn, mayDeleteKey } from '../logins/access-keys.ts'
-import { handler } from '../requests/handler.ts'
-import { changeExpiry, isTokenRequestAllowed, principalOf } from '../requests/token-requests.ts'
+import { deleteAccessKey, keyIdIn, mayDeleteKey } from '../authentication/access-keys.ts'
+import { changeExpiry, isTokenRequestAllowed, principalOf } from '../authentication/token-requests.ts'
+import { handler } from '../dispatch/handler.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
 export const expireDelegationToken = handler(ExpireDelegationToken, {

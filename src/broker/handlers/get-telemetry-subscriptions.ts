@@ -2,8 +2,8 @@
 
 import { GetTelemetrySubscriptions } from '../../protocol/messages/get-telemetry-subscriptions.ts'
 import { ZERO_UUID } from '../../protocol/schema.ts'
-import type { HandlerContext } from '../context.ts'
-import { handler } from '../requests/handler.ts'
+import type { HandlerContext } from '../dispatch/broker-context.ts'
+import { handler } from '../dispatch/handler.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 import type { TelemetryClient } from '../telemetry/telemetry-subscription.ts'
 

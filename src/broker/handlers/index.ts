@@ -2,7 +2,7 @@
  * Lists all request handlers. The response of ApiVersions, `docs/reference/apis.md` and several tests are
  * derived from this list.
  */
-import type { Handler } from '../requests/handler.ts'
+import type { Handler } from '../dispatch/handler.ts'
 import { addOffsetsToTxn } from './add-offsets-to-txn.ts'
 import { addPartitionsToTxn } from './add-partitions-to-txn.ts'
 import { addRaftVoter } from './add-raft-voter.ts'

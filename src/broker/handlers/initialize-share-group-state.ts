@@ -1,7 +1,7 @@
 /** InitializeShareGroupState: creates or replaces the states of share partitions, for a group coordinator. */
 import { InitializeShareGroupState } from '../../protocol/messages/initialize-share-group-state.ts'
-import { handler } from '../requests/handler.ts'
-import { serveStates } from '../sharing/state-requests.ts'
+import { handler } from '../dispatch/handler.ts'
+import { serveStates } from '../share-groups/state-requests.ts'
 
 export const initializeShareGroupState = handler(InitializeShareGroupState, {
   versions: [0, 0],

@@ -5,8 +5,8 @@
  * (`src/client/assignors.ts`).
  */
 import { JoinGroup } from '../../protocol/messages/join-group.ts'
+import { handler } from '../dispatch/handler.ts'
 import { groupContextOf } from '../groups/group-context.ts'
-import { handler } from '../requests/handler.ts'
 
 export const joinGroup = handler(JoinGroup, {
   versions: [0, 9],

@@ -3,8 +3,8 @@
  * by instance id.
  */
 import { LeaveGroup } from '../../protocol/messages/leave-group.ts'
+import { handler } from '../dispatch/handler.ts'
 import { groupContextOf } from '../groups/group-context.ts'
-import { handler } from '../requests/handler.ts'
 
 export const leaveGroup = handler(LeaveGroup, {
   versions: [0, 5],

@@ -8,8 +8,8 @@
 import { ConfigResource } from '../../cluster/metadata/metadata.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ListConfigResources } from '../../protocol/messages/list-config-resources.ts'
-import type { BrokerContext } from '../context.ts'
-import { handler } from '../requests/handler.ts'
+import type { BrokerContext } from '../dispatch/broker-context.ts'
+import { handler } from '../dispatch/handler.ts'
 
 export const listConfigResources = handler(ListConfigResources, {
   versions: [0, 1],

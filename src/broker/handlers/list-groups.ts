@@ -4,8 +4,8 @@
  */
 import { ListGroups } from '../../protocol/messages/list-groups.ts'
 import { Operation, ResourceType } from '../../security/acl.ts'
+import { handler } from '../dispatch/handler.ts'
 import { isAllowed, isAllowedOnCluster } from '../requests/access.ts'
-import { handler } from '../requests/handler.ts'
 
 const { DESCRIBE } = Operation
 

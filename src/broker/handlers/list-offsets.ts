@@ -23,9 +23,9 @@ import {
   type ListOffsetsTopic,
 } from '../../protocol/messages/list-offsets.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
-import type { HandlerContext } from '../context.ts'
-import { requireFewPartitions } from '../partition-count.ts'
-import { handler } from '../requests/handler.ts'
+import { requireFewPartitions } from '../admin/partition-count.ts'
+import type { HandlerContext } from '../dispatch/broker-context.ts'
+import { handler } from '../dispatch/handler.ts'
 import { budgetOf } from '../requests/metered-request.ts'
 import { mergeRepeatedPartitions } from '../requests/repeated-partitions.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'

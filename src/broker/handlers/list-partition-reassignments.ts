@@ -2,7 +2,7 @@
 import { differenceOf } from '../../cluster/controller/reassignment.ts'
 import { type Metadata, nodesOf, type TopicImage } from '../../cluster/metadata/metadata.ts'
 import { ListPartitionReassignments } from '../../protocol/messages/list-partition-reassignments.ts'
-import { handler } from '../requests/handler.ts'
+import { handler } from '../dispatch/handler.ts'
 
 export const listPartitionReassignments = handler(ListPartitionReassignments, {
   versions: [0, 0],

@@ -2,7 +2,7 @@
 
 import { ListTransactions } from '../../protocol/messages/list-transactions.ts'
 import { Operation } from '../../security/acl.ts'
-import { handler } from '../requests/handler.ts'
+import { handler } from '../dispatch/handler.ts'
 import { budgetOf } from '../requests/metered-request.ts'
 import { isTransactionVisible } from '../requests/transaction-access.ts'
 

@@ -29,8 +29,8 @@ import { OffsetCommit } from '../../protocol/messages/offset-commit.ts'
 import { OffsetFetch } from '../../protocol/messages/offset-fetch.ts'
 import { Produce } from '../../protocol/messages/produce.ts'
 import { buildBatch } from '../../protocol/record.ts'
+import { loadConfig } from '../../settings/load.ts'
 import { startBroker } from '../broker.ts'
-import { loadConfig } from '../settings/load.ts'
 
 type Topics = { topic: string; partitions: number[] }[] | null
 

@@ -22,7 +22,9 @@ import { ZERO_UUID } from '../../protocol/schema.ts'
 import { Operation } from '../../security/acl.ts'
 import { ownerOf } from '../../security/authorizer.ts'
 import { findTopicNameFault } from '../../storage/log/segment-names.ts'
-import type { HandlerContext } from '../context.ts'
+import type { WantedTopic } from '../admin/topic-encoder.ts'
+import type { HandlerContext } from '../dispatch/broker-context.ts'
+import { handler } from '../dispatch/handler.ts'
 import {
   isAllowedOnTopic,
   isGrantedOnNamedTopic,
@@ -31,9 +33,7 @@ import {
 } from '../requests/access.ts'
 import { clusterOperations, NOT_ASKED, topicOperations } from '../requests/authorized-operations.ts'
 import { brokerAddresses } from '../requests/broker-addresses.ts'
-import { handler } from '../requests/handler.ts'
 import { budgetOf } from '../requests/metered-request.ts'
-import type { WantedTopic } from '../requests/topic-encoder.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
 export const metadata = handler(Metadata, {

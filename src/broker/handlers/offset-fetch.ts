@@ -4,8 +4,8 @@
  */
 
 import { OffsetFetch } from '../../protocol/messages/offset-fetch.ts'
+import { handler } from '../dispatch/handler.ts'
 import { groupContextOf } from '../groups/group-context.ts'
-import { handler } from '../requests/handler.ts'
 import { budgetOf } from '../requests/metered-request.ts'
 
 export const offsetFetch = handler(OffsetFetch, {

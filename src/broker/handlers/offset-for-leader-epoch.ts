@@ -9,8 +9,8 @@ import {
   OffsetForLeaderEpoch,
   type OffsetForLeaderPartition,
 } from '../../protocol/messages/offset-for-leader-epoch.ts'
-import type { HandlerContext } from '../context.ts'
-import { handler } from '../requests/handler.ts'
+import type { HandlerContext } from '../dispatch/broker-context.ts'
+import { handler } from '../dispatch/handler.ts'
 import { budgetOf } from '../requests/metered-request.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 

@@ -38,14 +38,14 @@ import {
 } from '../../protocol/record-batch.ts'
 import type { RequestOf, ResponseOf } from '../../protocol/schema.ts'
 import { Operation } from '../../security/acl.ts'
-import type { HandlerContext } from '../context.ts'
+import { SERVICE_LISTENER } from '../../settings/listeners.ts'
+import type { HandlerContext } from '../dispatch/broker-context.ts'
+import { handler } from '../dispatch/handler.ts'
 import { requireTopicIdRight, requireTopicRight } from '../requests/access.ts'
 import { currentLeaderOf, endpointsOf } from '../requests/current-leader.ts'
-import { handler } from '../requests/handler.ts'
 import { mergeRepeatedPartitions } from '../requests/repeated-partitions.ts'
 import { requireTransactionRight } from '../requests/transaction-access.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
-import { SERVICE_LISTENER } from '../settings/listeners.ts'
 import { admissionError } from '../transactions/admission-error.ts'
 
 type ProduceResponse = ResponseOf<typeof Produce>

@@ -3,7 +3,7 @@
  * `kafka_client_`.
  */
 import { PushTelemetry } from '../../protocol/messages/push-telemetry.ts'
-import { handler } from '../requests/handler.ts'
+import { handler } from '../dispatch/handler.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 import { telemetryClientOf } from './get-telemetry-subscriptions.ts'
 

@@ -1,7 +1,7 @@
 /** ReadShareGroupStateSummary: returns the start offsets of share partitions, for their lag. */
 import { ReadShareGroupStateSummary } from '../../protocol/messages/read-share-group-state-summary.ts'
-import { handler } from '../requests/handler.ts'
-import { serveStates } from '../sharing/state-requests.ts'
+import { handler } from '../dispatch/handler.ts'
+import { serveStates } from '../share-groups/state-requests.ts'
 
 export const readShareGroupStateSummary = handler(ReadShareGroupStateSummary, {
   versions: [0, 1],

@@ -2,8 +2,8 @@
  * ReadShareGroupState: returns the states of share partitions to their leader, and fences earlier leaders.
  */
 import { ReadShareGroupState } from '../../protocol/messages/read-share-group-state.ts'
-import { handler } from '../requests/handler.ts'
-import { serveStates } from '../sharing/state-requests.ts'
+import { handler } from '../dispatch/handler.ts'
+import { serveStates } from '../share-groups/state-requests.ts'
 
 export const readShareGroupState = handler(ReadShareGroupState, {
   versions: [0, 0],

@@ -2,7 +2,7 @@
 import type { Cluster } from '../../cluster/cluster.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { RemoveRaftVoter } from '../../protocol/messages/remove-raft-voter.ts'
-import { handler } from '../requests/handler.ts'
+import { handler } from '../dispatch/handler.ts'
 import { outcomeOf } from '../requests/wire-error.ts'
 
 export const removeRaftVoter = handler(RemoveRaftVoter, {

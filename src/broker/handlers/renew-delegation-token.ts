@@ -1,7 +1,7 @@
 /** RenewDelegationToken: extends the time until a token expires. The owner and the renewers can do it. */
 import { RenewDelegationToken } from '../../protocol/messages/renew-delegation-token.ts'
-import { handler } from '../requests/handler.ts'
-import { changeExpiry, isTokenRequestAllowed, principalOf } from '../requests/token-requests.ts'
+import { changeExpiry, isTokenRequestAllowed, principalOf } from '../authentication/token-requests.ts'
+import { handler } from '../dispatch/handler.ts'
 
 export const renewDelegationToken = handler(RenewDelegationToken, {
   versions: [1, 2],

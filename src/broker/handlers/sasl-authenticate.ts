@@ -1,7 +1,7 @@
 /** SaslAuthenticate: passes a message of the login on to its mechanism, and returns the answer. */
 import { ErrorCode } from '../../protocol/errors.ts'
 import { SaslAuthenticate } from '../../protocol/messages/sasl-authenticate.ts'
-import { handler } from '../requests/handler.ts'
+import { handler } from '../dispatch/handler.ts'
 
 export const saslAuthenticate = handler(SaslAuthenticate, {
   versions: [0, 2],

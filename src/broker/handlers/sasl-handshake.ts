@@ -4,7 +4,7 @@
  */
 import { ErrorCode } from '../../protocol/errors.ts'
 import { SaslHandshake } from '../../protocol/messages/sasl-handshake.ts'
-import { handler } from '../requests/handler.ts'
+import { handler } from '../dispatch/handler.ts'
 
 export const saslHandshake = handler(SaslHandshake, {
   versions: [0, 1],

@@ -4,10 +4,10 @@
  */
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import { ShareAcknowledge } from '../../protocol/messages/share-acknowledge.ts'
-import { handler } from '../requests/handler.ts'
+import { handler } from '../dispatch/handler.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
-import { acknowledge, requireSender, topicsOf } from '../sharing/acknowledge.ts'
-import { CLOSE_EPOCH, OPEN_EPOCH } from '../sharing/sessions.ts'
+import { acknowledge, requireSender, topicsOf } from '../share-groups/acknowledge.ts'
+import { CLOSE_EPOCH, OPEN_EPOCH } from '../share-groups/sessions.ts'
 
 export const shareAcknowledge = handler(ShareAcknowledge, {
   versions: [1, 2],

@@ -9,10 +9,10 @@ import { requireValid } from '../../coordinator/groups/heartbeat/request-checks.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ShareFetch } from '../../protocol/messages/share-fetch.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
-import type { HandlerContext } from '../context.ts'
+import { requireFewPartitions } from '../admin/partition-count.ts'
+import type { HandlerContext } from '../dispatch/broker-context.ts'
+import { handler } from '../dispatch/handler.ts'
 import { waitForAppend } from '../fetching/waiting-fetches.ts'
-import { requireFewPartitions } from '../partition-count.ts'
-import { handler } from '../requests/handler.ts'
 import { memoryOf } from '../requests/request-context.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 import {
@@ -22,9 +22,9 @@ import {
   requireSender,
   type Sender,
   topicsOf,
-} from '../sharing/acknowledge.ts'
-import { Acquisition, RECORD_LIMIT } from '../sharing/acquire.ts'
-import { CLOSE_EPOCH, keyOf, OPEN_EPOCH, type ShareSession } from '../sharing/sessions.ts'
+} from '../share-groups/acknowledge.ts'
+import { Acquisition, RECORD_LIMIT } from '../share-groups/acquire.ts'
+import { CLOSE_EPOCH, keyOf, OPEN_EPOCH, type ShareSession } from '../share-groups/sessions.ts'
 
 type Request = RequestOf<typeof ShareFetch>
 

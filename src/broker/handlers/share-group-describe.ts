@@ -1,8 +1,8 @@
 /** ShareGroupDescribe: returns the state of share groups, and each member's assignment. */
 import { BLANK_CONSUMER_DESCRIPTION } from '../../coordinator/groups/group-describer.ts'
 import { ShareGroupDescribe } from '../../protocol/messages/share-group-describe.ts'
+import { handler } from '../dispatch/handler.ts'
 import { describedFor } from '../groups/group-access.ts'
-import { handler } from '../requests/handler.ts'
 import { budgetOf } from '../requests/metered-request.ts'
 
 export const shareGroupDescribe = handler(ShareGroupDescribe, {

@@ -3,9 +3,9 @@
  * from which it shall fetch (KIP-932).
  */
 import { ShareGroupHeartbeat } from '../../protocol/messages/share-group-heartbeat.ts'
+import { handler } from '../dispatch/handler.ts'
 import { heartbeatErrorOf, heartbeatRoundTripOf, requireHeartbeatRights } from '../groups/group-access.ts'
 import { groupContextOf } from '../groups/group-context.ts'
-import { handler } from '../requests/handler.ts'
 
 export const shareGroupHeartbeat = handler(ShareGroupHeartbeat, {
   versions: [1, 1],

@@ -2,8 +2,8 @@
 import { BLANK_DESCRIPTION } from '../../coordinator/groups/group-describer.ts'
 import { topicsOf } from '../../coordinator/groups/streams/topology.ts'
 import { StreamsGroupDescribe } from '../../protocol/messages/streams-group-describe.ts'
+import { handler } from '../dispatch/handler.ts'
 import { describedFor, offersProtocol } from '../groups/group-access.ts'
-import { handler } from '../requests/handler.ts'
 import { budgetOf } from '../requests/metered-request.ts'
 
 export const streamsGroupDescribe = handler(StreamsGroupDescribe, {

@@ -5,6 +5,7 @@
 import { BLANK_STREAMS_RESPONSE } from '../../coordinator/groups/streams/streams-requests.ts'
 import { type InternalTopic, topicsOf } from '../../coordinator/groups/streams/topology.ts'
 import { StreamsGroupHeartbeat } from '../../protocol/messages/streams-group-heartbeat.ts'
+import { handler } from '../dispatch/handler.ts'
 import {
   createInternalTopics,
   heartbeatErrorOf,
@@ -12,7 +13,6 @@ import {
   requireHeartbeatRights,
 } from '../groups/group-access.ts'
 import { groupContextOf } from '../groups/group-context.ts'
-import { handler } from '../requests/handler.ts'
 
 export const streamsGroupHeartbeat = handler(StreamsGroupHeartbeat, {
   versions: [0, 1],

@@ -1,8 +1,8 @@
 /** StreamsGroupTopologyDescriptionUpdate: keeps the readable form of a group's topology (KIP-1331). */
 import { ErrorCode } from '../../protocol/errors.ts'
 import { StreamsGroupTopologyDescriptionUpdate } from '../../protocol/messages/streams-group-topology-description-update.ts'
+import { handler } from '../dispatch/handler.ts'
 import { offersProtocol } from '../groups/group-access.ts'
-import { handler } from '../requests/handler.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
 export const streamsGroupTopologyDescriptionUpdate = handler(StreamsGroupTopologyDescriptionUpdate, {

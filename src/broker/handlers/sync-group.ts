@@ -3,8 +3,8 @@
  * assignments of all members, which the leader's client has computed (`src/client/assignors.ts`).
  */
 import { SyncGroup } from '../../protocol/messages/sync-group.ts'
+import { handler } from '../dispatch/handler.ts'
 import { groupContextOf } from '../groups/group-context.ts'
-import { handler } from '../requests/handler.ts'
 
 export const syncGroup = handler(SyncGroup, {
   versions: [0, 5],

@@ -22,9 +22,9 @@ import { FindCoordinator } from '../../protocol/messages/find-coordinator.ts'
 import { ListOffsets } from '../../protocol/messages/list-offsets.ts'
 import { Metadata } from '../../protocol/messages/metadata.ts'
 import { ZERO_UUID } from '../../protocol/schema.ts'
+import { loadConfig } from '../../settings/load.ts'
 import { startBroker } from '../broker.ts'
 import { WorkingMemory } from '../requests/working-memory.ts'
-import { loadConfig } from '../settings/load.ts'
 
 test('a created topic can be used at once', async () => {
   const { client } = await startLiveBroker()

@@ -1,6 +1,6 @@
 /** UnregisterBroker: forgets a broker that will not return to the cluster. */
 import { UnregisterBroker } from '../../protocol/messages/unregister-broker.ts'
-import { handler } from '../requests/handler.ts'
+import { handler } from '../dispatch/handler.ts'
 import { outcomeOf } from '../requests/wire-error.ts'
 
 export const unregisterBroker = handler(UnregisterBroker, {

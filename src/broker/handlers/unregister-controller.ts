@@ -8,7 +8,7 @@
 import { hasRole, NodeRole } from '../../cluster/metadata/metadata-records.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { UnregisterController } from '../../protocol/messages/unregister-controller.ts'
-import { handler } from '../requests/handler.ts'
+import { handler } from '../dispatch/handler.ts'
 import { outcomeOf } from '../requests/wire-error.ts'
 
 export const unregisterController = handler(UnregisterController, {

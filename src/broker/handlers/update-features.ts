@@ -9,8 +9,8 @@ import { LEVEL_FEATURE } from '../../cluster/metadata/feature-level.ts'
 import { ErrorCode, KafkaError, shortened } from '../../protocol/errors.ts'
 import { UpdateFeatures } from '../../protocol/messages/update-features.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
+import { handler } from '../dispatch/handler.ts'
 import { findFeatureFault } from '../requests/features.ts'
-import { handler } from '../requests/handler.ts'
 import { wireErrorOf } from '../requests/wire-error.ts'
 
 type Update = RequestOf<typeof UpdateFeatures>['featureUpdates'][number]

@@ -1,7 +1,7 @@
 /** WriteShareGroupState: stores what the members of a share group have released and finished. */
 import { WriteShareGroupState } from '../../protocol/messages/write-share-group-state.ts'
-import { handler } from '../requests/handler.ts'
-import { serveStates } from '../sharing/state-requests.ts'
+import { handler } from '../dispatch/handler.ts'
+import { serveStates } from '../share-groups/state-requests.ts'
 
 export const writeShareGroupState = handler(WriteShareGroupState, {
   versions: [0, 1],

@@ -1,6 +1,6 @@
 /** Registers the metrics of certificates. A time that is not known has no series. */
 import type { Metrics } from '../../base/metrics.ts'
-import type { BrokerContext } from '../context.ts'
+import type { BrokerContext } from '../dispatch/broker-context.ts'
 
 export function registerCertificateMetrics(
   metrics: Metrics,

@@ -14,11 +14,11 @@ import type { Cluster } from '../../cluster/cluster.ts'
 import { HEALTHY_DISK, isWorse } from '../../cluster/leadership/disk-state.ts'
 import { findLosses } from '../../cluster/partitions/loss-record.ts'
 import type { Readiness } from '../../cluster/readiness.ts'
+import type { SettingsAgreement } from '../../settings/agreement.ts'
+import type { DiskSpace } from '../../storage/directory/disk-space.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { PartitionLog } from '../../storage/log/partition-log.ts'
 import type { Server } from '../connections/server.ts'
-import type { DiskSpace } from '../disk-space.ts'
-import type { SettingsAgreement } from '../settings/agreement.ts'
 import type { RecentLosses } from './recent-losses.ts'
 
 /** The state of a cluster, as far as one of its nodes knows it. */

@@ -1,7 +1,7 @@
 /** Registers the metrics of disk space, retention, compaction, the scrubber and patches. */
 import type { Metrics } from '../../base/metrics.ts'
-import type { DirectorySpace } from '../disk-space.ts'
-import type { Housekeeping } from '../housekeeping.ts'
+import type { DirectorySpace } from '../../storage/directory/disk-space.ts'
+import type { Housekeeping } from '../admin/housekeeping.ts'
 
 export function registerHousekeepingMetrics(metrics: Metrics, { space, ...workers }: Housekeeping): void {
   const ofEach = (read: (directory: DirectorySpace) => number) => () =>

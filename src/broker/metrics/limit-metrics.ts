@@ -4,14 +4,14 @@
  */
 
 import type { Metrics } from '../../base/metrics.ts'
+import type { LimitHits } from '../../settings/limit-hits.ts'
 import type { LogDirectory } from '../../storage/directory/log-directory.ts'
 import type { ProducerLimit } from '../../storage/log/producers/producer-limit.ts'
-import type { ResponseMemory } from '../connections/response-memory.ts'
+import type { Logins } from '../connections/logins.ts'
 import type { Server } from '../connections/server.ts'
 import type { FetchSessions } from '../fetching/fetch-sessions.ts'
-import type { Logins } from '../logins/logins.ts'
-import type { LimitHits } from '../requests/limit-hits.ts'
 import type { RequestResources } from '../requests/request-resources.ts'
+import type { ResponseMemory } from '../requests/response-memory.ts'
 import type { ClientTelemetry } from '../telemetry/client-telemetry.ts'
 import type { LoopWatch } from './loop-watch.ts'
 

@@ -2,7 +2,7 @@
 import type { Clock } from '../../base/clock.ts'
 import type { HostProcess } from '../../base/host-process.ts'
 import type { Load } from '../../cluster/gossip/message.ts'
-import type { DirectorySpace } from '../disk-space.ts'
+import type { DirectorySpace } from '../../storage/directory/disk-space.ts'
 
 export interface LoadMeterOptions {
   clock: Clock

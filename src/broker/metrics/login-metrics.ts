@@ -1,6 +1,6 @@
 /** Registers the metrics of logins. */
 import type { Metrics } from '../../base/metrics.ts'
-import type { Logins } from '../logins/logins.ts'
+import type { Logins } from '../connections/logins.ts'
 
 export function registerLoginMetrics(metrics: Metrics, { counters }: Logins): void {
   metrics.counter(

@@ -7,6 +7,7 @@
  */
 import type { BackgroundTask, BackgroundTasks } from '../../base/background-tasks.ts'
 import type { TurnBudget } from '../../base/clock.ts'
+import type { Leaders } from '../../cluster/broker-request.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { TopicImage } from '../../cluster/metadata/metadata.ts'
 import type { GroupCoordinator } from '../../coordinator/group-coordinator.ts'
@@ -14,8 +15,7 @@ import type { GroupPartition } from '../../coordinator/groups/group-partition.ts
 import { sharedPartitionsOf } from '../../coordinator/groups/share/share-requests.ts'
 import { ListOffsets } from '../../protocol/messages/list-offsets.ts'
 import { offsetsBetween } from '../../protocol/offset-gaps.ts'
-import type { Leaders } from '../requests/broker-request.ts'
-import type { ShareOffsets } from '../sharing/offsets.ts'
+import type { ShareOffsets } from '../share-groups/offsets.ts'
 
 interface Parts {
   readonly tasks: BackgroundTasks

@@ -5,7 +5,7 @@
 import type { Metrics, Sample } from '../../base/metrics.ts'
 import type { StoreMethod } from '../../base/objects/metered-store.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
-import type { BrokerContext } from '../context.ts'
+import type { BrokerContext } from '../dispatch/broker-context.ts'
 
 const METHODS: readonly StoreMethod[] = ['put', 'get', 'list', 'delete']
 

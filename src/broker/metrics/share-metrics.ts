@@ -1,8 +1,8 @@
 /** Registers the metrics of the queues that this broker leads. Their lag is in `exporter-metrics`. */
 import type { Metrics } from '../../base/metrics.ts'
-import type { Sharing } from '../sharing/open-sharing.ts'
-import type { Queue, QueueGroup } from '../sharing/queue.ts'
-import type { Queues } from '../sharing/queues.ts'
+import type { Sharing } from '../share-groups/open-sharing.ts'
+import type { Queue, QueueGroup } from '../share-groups/queue.ts'
+import type { Queues } from '../share-groups/queues.ts'
 
 const ACKNOWLEDGE_TYPES = ['accept', 'release', 'reject', 'renew'] as const
 

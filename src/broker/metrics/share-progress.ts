@@ -13,7 +13,7 @@ import { forEachConcurrently } from '../../base/semaphore.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { GroupCoordinator } from '../../coordinator/group-coordinator.ts'
 import { sharedPartitionsOf } from '../../coordinator/groups/share/share-requests.ts'
-import type { ShareOffset, ShareOffsets } from '../sharing/offsets.ts'
+import type { ShareOffset, ShareOffsets } from '../share-groups/offsets.ts'
 
 export interface ProgressParts {
   readonly clock: Clock

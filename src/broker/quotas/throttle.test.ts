@@ -14,8 +14,8 @@ import { Fetch } from '../../protocol/messages/fetch.ts'
 import { Produce } from '../../protocol/messages/produce.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { ZERO_UUID } from '../../protocol/schema.ts'
+import { loadConfig } from '../../settings/load.ts'
 import { type Broker, startBroker } from '../broker.ts'
-import { loadConfig } from '../settings/load.ts'
 
 const TOO_MUCH = 89
 

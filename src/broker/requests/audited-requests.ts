@@ -8,7 +8,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import type * as apis from '../../protocol/messages/index.ts'
 import type { AnyApi, RequestOf, ResponseOf } from '../../protocol/schema.ts'
 import type { AuditEntry } from '../../security/audit-log.ts'
-import { isSecret } from '../settings/load.ts'
+import { isSecret } from '../../settings/load.ts'
 import type { AnyBody, RequestContext } from './request-context.ts'
 
 type Effect = Omit<AuditEntry, 'action'>

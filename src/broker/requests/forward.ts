@@ -6,12 +6,12 @@
  */
 
 import { type Clock, pause } from '../../base/clock.ts'
+import { frameOf, readResponse } from '../../cluster/broker-request.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import { errorCodeOf } from '../../protocol/error-code-of.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import type { AnyApi } from '../../protocol/schema.ts'
-import { frameOf, readResponse } from './broker-request.ts'
 import { BUSY_RETRY_MS_MAX, CONTROLLER_BUSY } from './forwarded-load.ts'
 import { refuseAll } from './refuse-all.ts'
 import type { AnyBody, RequestContext } from './request-context.ts'

@@ -4,7 +4,7 @@ import { silentLogger } from '../../base/logger.ts'
 import { Operation, ResourceType } from '../../security/acl.ts'
 import { Acls } from '../../security/acls.ts'
 import { Authorizer } from '../../security/authorizer.ts'
-import { loadConfig } from '../settings/load.ts'
+import { loadConfig } from '../../settings/load.ts'
 import { isAllowedOnTopic, isAllowedSomewhere } from './access.ts'
 import { decodeSender, encodeSender, INTERNAL_PRINCIPAL, type Sender } from './sender.ts'
 

@@ -1,7 +1,7 @@
 /** Defines a client's connection and its identity, as the code that serves its requests sees them. */
 
 import type { Address } from '../../base/network.ts'
-import type { ConnectionUsage } from '../connections/connection-usage.ts'
+import type { ConnectionUsage } from './connection-usage.ts'
 
 /** The user name of all clients that have not logged in. */
 export const ANONYMOUS = 'ANONYMOUS'

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { type LogFields, silentLogger } from '../../base/logger.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
-import { LimitHits } from './limit-hits.ts'
+import { LimitHits } from '../../settings/limit-hits.ts'
 import { wireErrorOf } from './wire-error.ts'
 
 function failure(): Error {

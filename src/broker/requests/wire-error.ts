@@ -9,7 +9,7 @@ import type { Logger } from '../../base/logger.ts'
 import { errorCodeOf } from '../../protocol/error-code-of.ts'
 import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
 import { DecodeError } from '../../protocol/reader.ts'
-import type { LimitHits } from './limit-hits.ts'
+import type { LimitHits } from '../../settings/limit-hits.ts'
 
 /** The code and message of an error, as they appear in responses. */
 export interface WireError {

@@ -7,7 +7,7 @@ import { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import type { Principal } from '../../security/authorizer.ts'
 import type { Server } from '../connections/server.ts'
-import type { BrokerContext } from '../context.ts'
+import type { BrokerContext } from '../dispatch/broker-context.ts'
 import type { ServiceClientOptions, ServiceClients } from './service-clients.ts'
 
 export class LazyServiceClients {

@@ -28,8 +28,8 @@ import { Fetch } from '../../protocol/messages/fetch.ts'
 import { Produce } from '../../protocol/messages/produce.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { Operation, PatternType, Permission, ResourceType } from '../../security/acl.ts'
+import { loadConfigWithSecrets } from '../../settings/secret-files.ts'
 import { type Broker, startBroker } from '../broker.ts'
-import { loadConfigWithSecrets } from '../settings/secret-files.ts'
 
 const NODES = [1, 2, 3]
 const ALICE = { user: 'alice', host: '10.0.0.1' }

@@ -18,12 +18,12 @@ import { type ReceivedHeader, readRequestHeader } from '../../protocol/header.ts
 import { Inflater } from '../../protocol/inflater.ts'
 import { Reader } from '../../protocol/reader.ts'
 import type { Principal } from '../../security/authorizer.ts'
+import { inflateLimitsOf } from '../../settings/inflate-limits.ts'
+import { SERVICE_LISTENER } from '../../settings/listeners.ts'
 import type { Server } from '../connections/server.ts'
-import type { BrokerContext } from '../context.ts'
+import type { BrokerContext } from '../dispatch/broker-context.ts'
 import { decodeSender } from '../requests/sender.ts'
 import type { Session } from '../requests/session.ts'
-import { inflateLimitsOf } from '../settings/inflate-limits.ts'
-import { SERVICE_LISTENER } from '../settings/listeners.ts'
 import { addressOf, Tunnels } from './tunnels.ts'
 
 export interface ServiceClientOptions {

@@ -1,7 +1,7 @@
 /** Creates the receiver of the clients' metrics from the broker's settings. */
 import type { World } from '../../base/world.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import type { Config } from '../settings/load.ts'
+import type { Config } from '../../settings/load.ts'
 import { ClientTelemetry } from './client-telemetry.ts'
 
 export function openTelemetry(

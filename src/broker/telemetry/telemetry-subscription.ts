@@ -7,7 +7,7 @@
  *   match         comma-separated conditions such as client_id=PATTERN; a client must meet all of them
  */
 import { LinearPattern, PatternError } from '../../base/linear-pattern.ts'
-import { itemsOf } from '../settings/setting.ts'
+import { itemsOf } from '../../settings/setting.ts'
 
 /** The time between two pushes, in milliseconds, for subscriptions that do not set `interval.ms`. */
 export const PUSH_INTERVAL_MS = 300_000

@@ -9,6 +9,7 @@
  * the marker of the producer's next transaction. Within an epoch, a repetition never overtakes its marker.
  */
 import { type Clock, withinTime } from '../../base/clock.ts'
+import { askBroker } from '../../cluster/broker-request.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import type { CoordinatorLogger } from '../../coordinator/coordinator-logger.ts'
@@ -24,7 +25,6 @@ import type { Producer } from '../../protocol/record-batch.ts'
 import type { TransactionEnd } from '../../protocol/record-control.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
 import type { ProducerEntry } from '../../storage/log/producers/producer-snapshot.ts'
-import { askBroker } from '../requests/broker-request.ts'
 
 const TIMEOUT_MS = 5_000
 const INT16_MAX = 0x7fff

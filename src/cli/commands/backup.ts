@@ -3,9 +3,9 @@
  * copy of the backup.
  */
 import type { Command } from 'commander'
+import type { BackedUp } from '../../backup/backup.ts'
 import { NodeClock } from '../../base/node/node-clock.ts'
 import { NodeDisk } from '../../base/node/node-disk.ts'
-import type { BackedUp } from '../../storage/directory/backup.ts'
 import { type ConfigOptions, configFrom, withFolderOptions } from '../config-options.ts'
 import { InputError } from '../failure.ts'
 import { ReadProgress } from '../output/read-progress.ts'
@@ -46,7 +46,7 @@ async function backup(
   options: ConfigOptions & { json?: boolean },
   terminal: Terminal,
 ): Promise<void> {
-  const { backUp } = await import('../../storage/directory/backup.ts')
+  const { backUp } = await import('../../backup/backup.ts')
   const [disk, clock] = [new NodeDisk(), new NodeClock({ keepsAlive: true })]
   const { logDirs } = await configFrom(options)
   const to = disk.absolute(dir)

@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import { pause } from '../../base/clock.ts'
 import { NodeClock } from '../../base/node/node-clock.ts'
-import type { ViewOutput } from '../../broker/insight/insight.ts'
+import type { ViewOutput } from '../../broker/introspection/insight.ts'
 import { isConfirmed } from '../confirm.ts'
 import { type ApiClient, connectApi, withApiOptions } from '../connect/api-client.ts'
 import type { ClusterOptions } from '../connect/cluster-options.ts'

@@ -1,9 +1,9 @@
 /** `loggerhead completion SHELL`: prints the script for a shell, and answers that script after each Tab. */
 import { Argument, type Command, Option } from 'commander'
+import type { Verbs } from '../aliases/translate.ts'
 import { type Shell, scripts } from '../completion/scripts.ts'
 import { readLine, suggestionLines } from '../completion/shell-words.ts'
 import { suggest } from '../completion/suggestions.ts'
-import type { Verbs } from '../habits/translate.ts'
 import type { Terminal } from '../terminal.ts'
 
 const examples = `

@@ -1,6 +1,6 @@
 /** `loggerhead config`: prints the settings in force and where each was set, without secrets. */
 import type { Command } from 'commander'
-import { type Config, isSecret } from '../../broker/settings/load.ts'
+import { type Config, isSecret } from '../../settings/load.ts'
 import { type ConfigOptions, configFrom, withConfigOptions } from '../config-options.ts'
 import { printLines } from '../output/output.ts'
 import type { Terminal } from '../terminal.ts'

@@ -4,9 +4,9 @@
  */
 import { type Command, Option } from 'commander'
 import { NodeDisk } from '../../base/node/node-disk.ts'
-import { loadConfig } from '../../broker/settings/load.ts'
-import { areAllLocal } from '../../broker/settings/quorum.ts'
 import { allSettings, closedPorts } from '../../services/catalogue.ts'
+import { loadConfig } from '../../settings/load.ts'
+import { areAllLocal } from '../../settings/quorum.ts'
 import { NotSingleError, requireIdentity } from '../../storage/directory/data-folder.ts'
 import { FOLLOWED, flags, readFlags } from '../etcd/flags.ts'
 import { watchRemoval } from '../etcd/removal.ts'

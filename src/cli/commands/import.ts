@@ -4,11 +4,11 @@
  */
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
+import { METADATA_FOLDER } from '../../backup/kafka-import/kafka-files.ts'
+import type { Imported } from '../../backup/kafka-import/kafka-import.ts'
 import { NodeClock } from '../../base/node/node-clock.ts'
 import { NodeDisk } from '../../base/node/node-disk.ts'
 import { NodeRandom } from '../../base/node/node-random.ts'
-import { METADATA_FOLDER } from '../../cluster/kafka-import/kafka-files.ts'
-import type { Imported } from '../../cluster/kafka-import/kafka-import.ts'
 import { SHARE_STATE_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { collectFile, configFrom } from '../config-options.ts'
 import { UsageError } from '../failure.ts'
@@ -64,7 +64,7 @@ async function importFolders(
   const roots = (dirs.length > 0 ? dirs : config.logDirs).map(dir => resolve(dir))
   const world = { disk: new NodeDisk(), clock: new NodeClock(), roots }
   if (options.undo) {
-    const { returnToKafka } = await import('../../cluster/kafka-import/kafka-return.ts')
+    const { returnToKafka } = await import('../../backup/kafka-import/kafka-return.ts')
     const { requireKnownLevel } = await import('../../cluster/folder-inspection.ts')
     for (const root of roots) await requireKnownLevel(world, root)
     const { unknown } = await returnToKafka(world)
@@ -73,7 +73,7 @@ async function importFolders(
   }
   const metadataDir = hasConfig ? config.text('metadata.log.dir') : null
   const metadataRoot = metadataDir ? resolve(metadataDir) : undefined
-  const { importKafka } = await import('../../cluster/kafka-import/kafka-import.ts')
+  const { importKafka } = await import('../../backup/kafka-import/kafka-import.ts')
   // An import reads no records. Its time depends on the number of partitions, and on Kafka's metadata log.
   const listing = new Progress(terminal, world.clock)
   const reading = new ReadProgress(world.disk, terminal, world.clock)

@@ -1,7 +1,7 @@
 /** `loggerhead profile …`: saves the address and the login of a cluster under a name. */
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
-import { formatProperty } from '../../broker/settings/properties-file.ts'
+import { formatProperty } from '../../settings/properties-file.ts'
 import { ClientSettings, type ConnectOptions, readFileOf } from '../connect/client-settings.ts'
 import { addressesIn, withSecurityOptions } from '../connect/cluster-options.ts'
 import { readNewPassword } from '../connect/passwords.ts'

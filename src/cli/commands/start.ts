@@ -5,8 +5,8 @@
 import { type Command, Option } from 'commander'
 import { hasCode, LockedError } from '../../base/disk.ts'
 import { UnsyncedDisk } from '../../base/disks/unsynced-disk.ts'
-import { skipsSyncsLocally } from '../../broker/settings/load.ts'
-import { areAllLocal } from '../../broker/settings/quorum.ts'
+import { skipsSyncsLocally } from '../../settings/load.ts'
+import { areAllLocal } from '../../settings/quorum.ts'
 import {
   type ConfigOptions,
   collectSetting,

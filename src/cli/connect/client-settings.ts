@@ -12,7 +12,7 @@
  */
 import { readWhole } from '../../base/disk.ts'
 import { NodeDisk } from '../../base/node/node-disk.ts'
-import { PropertiesError, parseProperties } from '../../broker/settings/properties-file.ts'
+import { PropertiesError, parseProperties } from '../../settings/properties-file.ts'
 import { UsageError } from '../failure.ts'
 import { parseJaas } from './jaas.ts'
 

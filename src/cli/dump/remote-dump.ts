@@ -1,6 +1,6 @@
 /** Prints the sealed objects of a store as text: one line for each field, or for each entry of a list. */
-import { parseManifest, parsePage } from '../../storage/remote/manifest.ts'
-import { parseIndex } from '../../storage/remote/piece.ts'
+import { parseManifest, parsePage } from '../../tiering/format/manifest.ts'
+import { parseIndex } from '../../tiering/format/piece.ts'
 
 export const describeRemoteManifest = (bytes: Buffer, file: string) => linesOf(parseManifest(bytes, file))
 export const describePage = (bytes: Buffer, file: string) => linesOf({ pieces: parsePage(bytes, file) })

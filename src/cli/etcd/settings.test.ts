@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest'
 import { runCommand } from '../../../test/support/command-line.ts'
-import { loadConfig } from '../../broker/settings/load.ts'
 import { allSettings } from '../../services/catalogue.ts'
 import { announcedEndpoints } from '../../services/endpoints.ts'
 import { etcd } from '../../services/etcd/definition.ts'
 import { portOf } from '../../services/port.ts'
+import { loadConfig } from '../../settings/load.ts'
 import { readFlags } from './flags.ts'
 import { settingsOf } from './settings.ts'
 

@@ -1,10 +1,10 @@
 /** Translates the flags of etcd to the settings of a broker that serves only the key-value store. */
 import { addressOfUrl, formatAddress } from '../../base/network.ts'
-import type { ConfigSources } from '../../broker/settings/load.ts'
-import { isWildcard } from '../../broker/settings/quorum.ts'
-import { itemsOf } from '../../broker/settings/setting.ts'
 import { parseDurationMs } from '../../kv/go-duration.ts'
 import { addedNodeIdOf } from '../../kv/member-id.ts'
+import type { ConfigSources } from '../../settings/load.ts'
+import { isWildcard } from '../../settings/quorum.ts'
+import { itemsOf } from '../../settings/setting.ts'
 import { UsageError } from '../failure.ts'
 import type { FollowedFlag, GivenFlags } from './flags.ts'
 

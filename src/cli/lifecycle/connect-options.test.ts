@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { loadConfig } from '../../broker/settings/load.ts'
+import { loadConfig } from '../../settings/load.ts'
 import { connectOptions } from './connect-options.ts'
 
 const sasl = { listeners: 'SASL_PLAINTEXT://localhost:9092' }

@@ -5,8 +5,8 @@
  */
 import { type Address, formatAddress } from '../../base/network.ts'
 import type { LocalCertificates } from '../../base/node/local-authority.ts'
-import type { Config } from '../../broker/settings/load.ts'
-import { parseUsers } from '../../broker/settings/security/user-list.ts'
+import type { Config } from '../../settings/load.ts'
+import { parseUsers } from '../../settings/security/user-list.ts'
 
 const REACHED_BY_LOCALHOST = new Set(['', 'localhost', '127.0.0.1', '::1', '0.0.0.0', '::'])
 /** The mechanisms in the order in which they are suggested. The commands use the first without being told. */

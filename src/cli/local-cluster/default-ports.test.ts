@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
 import { type LogFields, silentLogger } from '../../base/logger.ts'
 import type { Network } from '../../base/network.ts'
-import { loadConfig } from '../../broker/settings/load.ts'
 import { allSettings } from '../../services/catalogue.ts'
+import { loadConfig } from '../../settings/load.ts'
 import { replaceTakenPorts } from './default-ports.ts'
 
 /** Returns the replaced settings and the log of a cluster, on a machine where one port is in use. */

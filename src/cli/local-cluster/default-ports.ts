@@ -4,9 +4,9 @@
  */
 import type { Logger } from '../../base/logger.ts'
 import type { Network } from '../../base/network.ts'
-import type { Config } from '../../broker/settings/load.ts'
 import { allPorts } from '../../services/catalogue.ts'
 import { localPortOf, type Port, portOf } from '../../services/port.ts'
+import type { Config } from '../../settings/load.ts'
 import { areFree } from './free-ports.ts'
 import { httpPortOf, type NodeSettings } from './node-settings.ts'
 

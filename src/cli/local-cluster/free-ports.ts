@@ -1,7 +1,7 @@
 /** Finds ports for programs that must know each other's port before they start. */
 import { hasCode } from '../../base/disk.ts'
 import type { ConnectionEvents, Listener, Network } from '../../base/network.ts'
-import { bindHosts } from '../../broker/settings/listeners.ts'
+import { bindHosts } from '../../settings/listeners.ts'
 
 const HOST = '127.0.0.1'
 const refuse = (): ConnectionEvents => ({ data() {}, drain() {}, close() {} })

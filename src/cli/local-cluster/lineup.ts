@@ -5,7 +5,7 @@
  * Brokers have numbers from 1 on, which name their folders. Their ids and their ports count up with them.
  */
 import type { World } from '../../base/world.ts'
-import type { Config } from '../../broker/settings/load.ts'
+import type { Config } from '../../settings/load.ts'
 import { type ConfigOptions, configFrom, sourcesOf } from '../config-options.ts'
 import type { ClusterIdentity, Crew } from './cluster-folder.ts'
 import { freePorts, requireFree } from './free-ports.ts'

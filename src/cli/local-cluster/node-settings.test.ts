@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { loadConfig } from '../../broker/settings/load.ts'
 import { allSettings } from '../../services/catalogue.ts'
+import { loadConfig } from '../../settings/load.ts'
 import {
   choosePorts,
   clusterSettings,

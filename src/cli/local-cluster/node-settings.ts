@@ -3,10 +3,10 @@
  * machine without getting in each other's way.
  */
 import { formatAddress } from '../../base/network.ts'
-import { type Config, type ConfigSources, rawSettings } from '../../broker/settings/load.ts'
 import { allPorts } from '../../services/catalogue.ts'
 import { formatEndpoint, parseEndpoint } from '../../services/endpoints.ts'
 import { localPortOf } from '../../services/port.ts'
+import { type Config, type ConfigSources, rawSettings } from '../../settings/load.ts'
 import type { ConfigOptions } from '../config-options.ts'
 import { UsageError } from '../failure.ts'
 import type { ClusterIdentity } from './cluster-folder.ts'

@@ -7,7 +7,7 @@
 import { type Clock, waitAtMost } from '../../base/clock.ts'
 import type { HttpHandler, HttpRequest, HttpResponse } from '../../base/http/http.ts'
 import { NO_BODY, responseTo } from '../../base/http/http-exchange.ts'
-import type { Certificates } from '../../broker/certificates/certificates.ts'
+import type { Certificates } from '../../certificates/certificates.ts'
 import type { Identity } from '../../security/key-store/key-store.ts'
 import type { ProxyMessage, WorkerProxy } from './worker-proxy.ts'
 

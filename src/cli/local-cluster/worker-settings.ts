@@ -7,9 +7,9 @@
  * address.
  */
 import { type Address, formatAddress } from '../../base/network.ts'
-import type { ListenerConfig } from '../../broker/settings/listeners.ts'
-import type { Config } from '../../broker/settings/load.ts'
-import { isWildcard, registeredAddress } from '../../broker/settings/quorum.ts'
+import type { ListenerConfig } from '../../settings/listeners.ts'
+import type { Config } from '../../settings/load.ts'
+import { isWildcard, registeredAddress } from '../../settings/quorum.ts'
 import { UsageError } from '../failure.ts'
 import type { ClusterIdentity } from './cluster-folder.ts'
 import { type NodeSettings, nodeFolders, servicePortsOf } from './node-settings.ts'

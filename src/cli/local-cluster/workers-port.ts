@@ -12,13 +12,13 @@ import { type HttpHandler, type HttpRequest, type HttpResponse, pathOf } from '.
 import type { Logger } from '../../base/logger.ts'
 import type { Subscribers } from '../../base/subscribers.ts'
 import type { World } from '../../base/world.ts'
-import { Certificates } from '../../broker/certificates/certificates.ts'
-import type { Config } from '../../broker/settings/load.ts'
+import { Certificates } from '../../certificates/certificates.ts'
 import type { Identity } from '../../security/key-store/key-store.ts'
 import { hostNamesOf } from '../../server/cross-site.ts'
 import { isMonitoringPath, openHealthPort } from '../../server/health-port.ts'
 import type { OpenPort } from '../../server/port.ts'
 import { json } from '../../services/router.ts'
+import type { Config } from '../../settings/load.ts'
 import type { Answer, WorkerChannel } from './worker-channel.ts'
 
 /** The channel to the newest process of each worker, by `node.id`. */

@@ -23,7 +23,7 @@ import {
   readSnapshot,
   type SavedPosition,
   snapshotFolder,
-} from '../../storage/remote/cluster-snapshot.ts'
+} from '../../tiering/format/cluster-snapshot.ts'
 import { InputError } from '../failure.ts'
 import { namesText } from '../output/table.ts'
 import type { Report } from './plan.ts'

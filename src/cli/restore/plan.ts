@@ -8,19 +8,19 @@ import { CorruptionError } from '../../base/disk.ts'
 import { isMissing, type ObjectStore } from '../../base/objects/object-store.ts'
 import { forEachConcurrently } from '../../base/semaphore.ts'
 import { isTiered, RESTORE_SOURCE } from '../../cluster/metadata/tier-table.ts'
-import { type Archive, ArchiveCache } from '../../storage/remote/archive.ts'
-import { listPartitions, listTopics, newestManifest, type StoredTopic } from '../../storage/remote/catalog.ts'
+import { type Archive, ArchiveCache } from '../../tiering/format/archive.ts'
+import { listPartitions, listTopics, newestManifest, type StoredTopic } from '../../tiering/format/catalog.ts'
 import {
   type ClusterSnapshot,
   listSnapshots,
   readSnapshot,
   type SavedTopic,
   type SnapshotObject,
-} from '../../storage/remote/cluster-snapshot.ts'
-import { joinSpans, type Manifest, spansOf } from '../../storage/remote/manifest.ts'
-import { hasOnlyLateMarks, listMarks } from '../../storage/remote/marks.ts'
-import { topicPrefix, versionOfId } from '../../storage/remote/names.ts'
-import { valuesByName } from '../../storage/remote/retention-configs.ts'
+} from '../../tiering/format/cluster-snapshot.ts'
+import { joinSpans, type Manifest, spansOf } from '../../tiering/format/manifest.ts'
+import { hasOnlyLateMarks, listMarks } from '../../tiering/format/marks.ts'
+import { topicPrefix, versionOfId } from '../../tiering/format/names.ts'
+import { valuesByName } from '../../tiering/format/retention-configs.ts'
 import { InputError } from '../failure.ts'
 import { timeText } from '../output/table.ts'
 

@@ -9,7 +9,7 @@
  */
 import { MOUNT_SOURCE } from '../../cluster/metadata/tier-table.ts'
 import { planJump } from '../../cluster/replica/jump.ts'
-import type { SavedPosition, SavedQueue } from '../../storage/remote/cluster-snapshot.ts'
+import type { SavedPosition, SavedQueue } from '../../tiering/format/cluster-snapshot.ts'
 import { namesText } from '../output/table.ts'
 import type { PlannedPartition, PlannedTopic, Snapshot } from './plan.ts'
 

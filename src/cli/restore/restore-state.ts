@@ -28,7 +28,7 @@ import type {
   SavedPosition,
   SavedSettings,
   SavedSubscription,
-} from '../../storage/remote/cluster-snapshot.ts'
+} from '../../tiering/format/cluster-snapshot.ts'
 import { InputError } from '../failure.ts'
 import { namesText } from '../output/table.ts'
 import type { Report } from './plan.ts'

@@ -4,7 +4,7 @@
  *     1. create the topics, with `loggerhead.remote.restore.source`       producers wait from here …
  *     2. schemas, and the settings and positions of groups
  *     3. copy the objects to the prefixes of the new topics (`copy-partition`)
- *     4. wait until the leaders have taken them over (`cluster/tier/take-over`)
+ *     4. wait until the leaders have taken them over (`tiering/leader/take-over`)
  *     5. remove the setting, and let the offsets jump                     … to here
  *     6. users, access rules, subscriptions and quotas
  *
@@ -29,10 +29,10 @@ import {
 import { JUMP_OFFSETS_MIN } from '../../cluster/partitions/offset-jump.ts'
 import { SCHEMAS_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { findBlobLog } from '../../services/catalogue.ts'
-import { Archive } from '../../storage/remote/archive.ts'
-import { joinSpans, spansOf } from '../../storage/remote/manifest.ts'
-import { topicPrefix } from '../../storage/remote/names.ts'
-import { changesToKeep, KEEP_ALL, valuesByName } from '../../storage/remote/retention-configs.ts'
+import { Archive } from '../../tiering/format/archive.ts'
+import { joinSpans, spansOf } from '../../tiering/format/manifest.ts'
+import { topicPrefix } from '../../tiering/format/names.ts'
+import { changesToKeep, KEEP_ALL, valuesByName } from '../../tiering/format/retention-configs.ts'
 import { InputError } from '../failure.ts'
 import { bytesText, partitionsText, timeText } from '../output/table.ts'
 import { copyPartition, PIECES_AT_ONCE } from './copy-partition.ts'

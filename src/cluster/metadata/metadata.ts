@@ -126,7 +126,7 @@ export class Metadata {
   readonly tokens = new DelegationTokens()
   readonly logins = new LoginRecords()
   readonly accessKeys = new Map<string, AccessKey>()
-  /** The records of `broker/certificates`, by name. */
+  /** The records of `certificates`, by name. */
   readonly certificates = new Map<string, object>()
   readonly onCertificateChange = new Subscribers()
   readonly storeAccess = new StoreAccess()

@@ -1,5 +1,5 @@
 /**
- * The interface through which a partition reads its history. `cluster/tier/bucket-reader.ts` implements it,
+ * The interface through which a partition reads its history. `tiering/leader/bucket-reader.ts` implements it,
  * and only a broker with tiering loads that.
  */
 import type { KafkaError } from '../../protocol/errors.ts'

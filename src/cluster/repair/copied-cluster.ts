@@ -7,7 +7,7 @@
  *     its start is complete                  ─► the note ends
  *
  * A broker that finds another controller has only moved, so nothing changes. The setting is committed before
- * any broker is registered, and so before any of them uses the store. `tier/adoption` is the way back.
+ * any broker is registered, and so before any of them uses the store. `leader/adoption` is the way back.
  */
 
 import type { Clock } from '../../base/clock.ts'

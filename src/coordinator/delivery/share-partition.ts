@@ -1,6 +1,6 @@
 /**
  * Decides which member of a share group gets which records of one partition (KIP-932). Pure: the leader of
- * the partition reads the log, stores the updates, and writes the dead letters (`broker/sharing`).
+ * the partition reads the log, stores the updates, and writes the dead letters (`broker/share-groups`).
  *
  *                     lock                    accept
  *       available ───────────► acquired ───────────────────────────────────────────────► finished

@@ -1,6 +1,7 @@
 /** The steps of a reset for users and their rights. */
-import type { BrokerContext } from '../../broker/context.ts'
-import { firstUsersOf, setPasswords } from '../../broker/logins/first-users.ts'
+
+import { firstUsersOf, setPasswords } from '../../broker/authentication/first-users.ts'
+import type { BrokerContext } from '../../broker/dispatch/broker-context.ts'
 import type { AccessChange } from '../../cluster/metadata/access-records.ts'
 import { isPasswordOf, ScramMechanism } from '../../security/credentials.ts'
 import type { ResetTarget } from './reset-target.ts'

@@ -1,4 +1,4 @@
-/** The interface to the users of the cluster, as the store needs them. `broker/kv` implements it. */
+/** The interface to the users of the cluster, as the store needs them. `kv/node` implements it. */
 import type { LoginOrigin } from '../../security/password-logins.ts'
 import type { StoreAccess } from '../../security/store-access.ts'
 import type { NewAccessCommand, StoredCredential } from './access-command.ts'

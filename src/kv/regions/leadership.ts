@@ -1,7 +1,7 @@
 /** The terms in which this broker leads a region. What a leader does in memory holds for one term only. */
 import { KvError } from '../errors.ts'
-import type { Region } from '../region/region.ts'
-import type { RegionLog } from '../region/region-log.ts'
+import type { Region } from '../replica/region.ts'
+import type { RegionLog } from '../replica/region-log.ts'
 
 export class Leadership {
   readonly #region: Region

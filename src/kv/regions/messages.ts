@@ -17,7 +17,7 @@ import { StoredSpan } from '../mvcc/spans.ts'
 import { DeferredRead } from '../mvcc/transaction.ts'
 import { OwnedKeyValue } from '../mvcc/view.ts'
 
-/** The cluster, as the regions use it. `broker/kv` implements it. */
+/** The cluster, as the regions use it. `kv/node` implements it. */
 export interface RegionNetwork {
   readonly nodeId: number
   /**

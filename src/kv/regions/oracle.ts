@@ -9,7 +9,7 @@
 import { KvError } from '../errors.ts'
 import { encodeCommand } from '../machine/command.ts'
 import type { Shard } from '../machine/shard-messages.ts'
-import type { Region } from '../region/region.ts'
+import type { Region } from '../replica/region.ts'
 import type { Leadership } from './leadership.ts'
 import type { Now } from './messages.ts'
 

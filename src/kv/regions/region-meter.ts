@@ -6,7 +6,7 @@ import { historyRange, keyOfHistory, keyOfLatest, latestRange, type Span } from 
 import { mergeByKey } from '../mvcc/merge-by-key.ts'
 import { ALL_KEYS, spanFrom } from '../mvcc/spans.ts'
 import { chunksOf, type EngineReader } from '../mvcc/view.ts'
-import type { Region, RegionObserver, RevisionChanges } from '../region/region.ts'
+import type { Region, RegionObserver, RevisionChanges } from '../replica/region.ts'
 import type { Report } from './messages.ts'
 
 const SAMPLES = 64

@@ -18,7 +18,7 @@ import { isIn, type Span, spanOf } from '../mvcc/keys.ts'
 import { sizeOf } from '../mvcc/range.ts'
 import { spanFrom } from '../mvcc/spans.ts'
 import { entriesOf, type Version, type View, viewAt } from '../mvcc/view.ts'
-import type { Region } from '../region/region.ts'
+import type { Region } from '../replica/region.ts'
 import type { Page, Read } from './messages.ts'
 
 type NewPage = EncodableMessage<typeof Page>

@@ -14,7 +14,7 @@ import { coalesced } from '../../base/coalesced.ts'
 import { KvError } from '../errors.ts'
 import { encodeCommand } from '../machine/command.ts'
 import type { Outcome } from '../machine/machine.ts'
-import type { Region } from '../region/region.ts'
+import type { Region } from '../replica/region.ts'
 import type { Leadership } from './leadership.ts'
 
 export interface StamperOptions {

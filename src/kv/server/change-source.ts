@@ -2,7 +2,7 @@
 import { History, type ListedChange } from '../machine/history.ts'
 import type { ChangePlace } from '../mvcc/keys.ts'
 import type { KvEvent } from '../mvcc/write-set.ts'
-import type { Region } from '../region/region.ts'
+import type { Region } from '../replica/region.ts'
 
 /** The changes of a store at one moment. `History` says more. */
 export interface ChangeReader {

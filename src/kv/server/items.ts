@@ -1,7 +1,7 @@
 /** Reads keys in pages of limited size, for the HTTP API and for interactive transactions. */
 import { prefixRange } from '../../storage/engine/prefix-range.ts'
 import type { RangeRequest } from '../messages.ts'
-import type { Reading } from '../region/reads.ts'
+import type { Reading } from '../replica/reads.ts'
 import type { KvStore } from './kv-store.ts'
 
 export interface Item {

@@ -24,7 +24,7 @@ import type { TxnRequest } from '../messages.ts'
 import { KEY_BYTES_MAX } from '../mvcc/range.ts'
 import { RESULT_BYTES_MAX } from '../mvcc/transaction.ts'
 import { PLAN_LIMITS } from '../mvcc/transaction-plan.ts'
-import type { Region } from '../region/region.ts'
+import type { Region } from '../replica/region.ts'
 import type { Contention } from './contention.ts'
 import type { StoreSpace } from './store-space.ts'
 

@@ -23,10 +23,10 @@ import { type RangeRequest, RangeResponse } from '../messages.ts'
 import { spanOf } from '../mvcc/keys.ts'
 import { readRange, sizeOf } from '../mvcc/range.ts'
 import { requireRevision } from '../mvcc/view.ts'
-import type { Reading } from '../region/reads.ts'
 import type { Regions } from '../regions/regions.ts'
 import { RoutedView } from '../regions/routed-reads.ts'
 import { afterCommit } from '../regions/router.ts'
+import type { Reading } from '../replica/reads.ts'
 
 /** Size of a response that is made at once. */
 const SMALL_BYTES = 512 << 10

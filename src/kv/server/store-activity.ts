@@ -1,7 +1,7 @@
 /** Counts what a replica of the store does, for the metrics. The counts go on if it is opened again. */
 import { Histogram, SECONDS_BOUNDS } from '../../base/metrics.ts'
 import { EventType } from '../messages.ts'
-import type { RegionObserver, RevisionChanges } from '../region/region.ts'
+import type { RegionObserver, RevisionChanges } from '../replica/region.ts'
 
 export class StoreActivity implements RegionObserver {
   /** Number of keys that were put, and of those that were deleted. */

@@ -4,7 +4,7 @@ import { MemoryRegionLog } from '../../../test/support/memory-region-log.ts'
 import { silentLogger } from '../../base/logger.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { openMemoryEngine } from '../../storage/engine/memory-engine.ts'
-import { Region } from '../region/region.ts'
+import { Region } from '../replica/region.ts'
 import { StoreSize } from './store-size.ts'
 
 const QUOTA = 100_000

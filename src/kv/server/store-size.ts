@@ -9,9 +9,9 @@
 import type { Clock } from '../../base/clock.ts'
 import type { KeyValueEngine } from '../../storage/engine.ts'
 import type { EngineReader } from '../mvcc/view.ts'
-import type { Region } from '../region/region.ts'
-import { scanEntries } from '../region/scan-entries.ts'
-import { UserShares } from '../region/user-shares.ts'
+import type { Region } from '../replica/region.ts'
+import { scanEntries } from '../replica/scan-entries.ts'
+import { UserShares } from '../replica/user-shares.ts'
 
 /** The size of the files is read again after clients have added this fraction of the quota. */
 const CHECK_SHARE = 1 / 256

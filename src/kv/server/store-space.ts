@@ -11,8 +11,8 @@ import type { Clock, Timer } from '../../base/clock.ts'
 import { KvError } from '../errors.ts'
 import type { Limits } from '../limits.ts'
 import { AlarmType, isOutOfSpace } from '../machine/alarms.ts'
-import type { Region } from '../region/region.ts'
-import type { UserShares } from '../region/user-shares.ts'
+import type { Region } from '../replica/region.ts'
+import type { UserShares } from '../replica/user-shares.ts'
 import { StoreSize } from './store-size.ts'
 
 export interface StoreSpaceOptions {

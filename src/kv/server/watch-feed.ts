@@ -9,7 +9,7 @@
  */
 import { Queue } from '../../base/queue.ts'
 import { SpanIndex } from '../mvcc/span-index.ts'
-import type { RevisionChanges } from '../region/region.ts'
+import type { RevisionChanges } from '../replica/region.ts'
 import type { ChangeSource } from './change-source.ts'
 import { type SharedChange, share, type Watcher, type WatchSource } from './watcher.ts'
 

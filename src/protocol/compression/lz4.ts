@@ -1,8 +1,8 @@
 /**
  * Compresses and decompresses LZ4 frames, and limits the size of the output.
  *
- *   frame: magic, flags, block size, [content size int64], header checksum, blocks, 0 int32, [content checksum]
- *   block: size int32 (top bit: stored uncompressed), bytes, [block checksum]; all little-endian
+ *   frame: magic, flags, block size, [content size int64], header checksum, blocks, 0 int32, [content
+ *   checksum] block: size int32 (top bit: stored uncompressed), bytes, [block checksum]; all little-endian
  *
  * We write the same frames as Kafka's Java client: independent blocks of 64 KiB, with a checksum only for the
  * header. We read all frames, including those whose blocks refer to previous blocks. The library checks all

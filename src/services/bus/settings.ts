@@ -1,6 +1,6 @@
 /** The settings of the event bus. Like `definition`, this file is loaded by every start. */
 import { ipPrefixOf } from '../../base/ip-address.ts'
-import { int, list, type Setting } from '../../broker/settings/setting.ts'
+import { int, list, type Setting } from '../../settings/setting.ts'
 import { endpoints } from '../endpoints.ts'
 
 export const settings = {

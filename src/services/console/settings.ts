@@ -1,5 +1,5 @@
 /** The settings of the console. */
-import { string } from '../../broker/settings/setting.ts'
+import { string } from '../../settings/setting.ts'
 
 export const settings = {
   'loggerhead.console.mode': string('on', {

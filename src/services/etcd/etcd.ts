@@ -4,7 +4,7 @@
  */
 
 import type { RpcLimits, RpcMethod } from '../../base/rpc.ts'
-import type { KvNode, KvReplica } from '../../broker/kv/kv-node.ts'
+import type { KvNode, KvReplica } from '../../kv/node/kv-node.ts'
 import type { Service, ServiceHost } from '../service.ts'
 import { auditServices } from './grpc/audit.ts'
 import { CallCounts } from './grpc/call-counts.ts'

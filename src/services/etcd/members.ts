@@ -1,6 +1,7 @@
 /** Describes the brokers of a cluster as clients of etcd see them: as members with ids, names and URLs. */
-import type { KvReplica } from '../../broker/kv/kv-node.ts'
+
 import { memberIdOf, nodeIdOf } from '../../kv/member-id.ts'
+import type { KvReplica } from '../../kv/node/kv-node.ts'
 import { formatEndpoint } from '../endpoints.ts'
 import type { Membership, ServiceHost } from '../service.ts'
 import type { NodeIdentity, StoreMember, StoreNode } from './grpc/store-node.ts'

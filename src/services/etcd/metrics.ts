@@ -3,8 +3,8 @@
  * Only those are included whose values mean the same here. They have no samples until the store is open.
  */
 import type { Histogram, Metrics, Sample } from '../../base/metrics.ts'
-import type { KvNode, KvReplica } from '../../broker/kv/kv-node.ts'
 import { memberIdOf } from '../../kv/member-id.ts'
+import type { KvNode, KvReplica } from '../../kv/node/kv-node.ts'
 import { type StoreStats, statsOf } from '../../kv/server/store-stats.ts'
 import type { Membership, ServiceHost } from '../service.ts'
 import type { CallCount, CallCounts } from './grpc/call-counts.ts'

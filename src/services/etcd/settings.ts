@@ -1,5 +1,5 @@
 /** The settings of etcd's API. Like `definition`, this file is loaded by every start. */
-import { boolean, int, list, long } from '../../broker/settings/setting.ts'
+import { boolean, int, list, long } from '../../settings/setting.ts'
 import { endpoints } from '../endpoints.ts'
 
 export const settings = {

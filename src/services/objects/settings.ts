@@ -1,5 +1,5 @@
 /** The settings of the object store. Like `definition`, this file is loaded by every start. */
-import { password, string } from '../../broker/settings/setting.ts'
+import { password, string } from '../../settings/setting.ts'
 import { endpoints } from '../endpoints.ts'
 
 export const settings = {

@@ -11,11 +11,11 @@
  */
 import type { TurnBudget } from '../../base/clock.ts'
 import type { Logger } from '../../base/logger.ts'
-import type { SchemaRules } from '../../broker/settings/schema-settings.ts'
 import { type InvalidRecord, InvalidRecordsError, KafkaError } from '../../protocol/errors.ts'
 import { RecordCursor, STEP_HEADERS } from '../../protocol/record-cursor.ts'
 import type { KeyedSource } from '../../schemas/tasks.ts'
 import { type RecordPart, readIndexes, readSchemaId, SCHEMA_HEADERS } from '../../schemas/wire-format.ts'
+import type { SchemaRules } from '../../settings/schema-settings.ts'
 import type { ThreadedAnalyzer } from './analyzer.ts'
 import type { SchemaStore } from './log/store.ts'
 import { Payloads, type Tagged } from './payloads.ts'

@@ -1,5 +1,5 @@
 /** The settings of the schema registry. Like `definition`, this file is loaded by every start. */
-import { int, long, string } from '../../broker/settings/setting.ts'
+import { int, long, string } from '../../settings/setting.ts'
 import { endpoints } from '../endpoints.ts'
 
 export const settings = {

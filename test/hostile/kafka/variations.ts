@@ -1,6 +1,6 @@
 /** Derives the hostile forms of a request from its schema. A new API or field needs no edit here. */
 import { SeededRandom } from '../../../src/base/random.ts'
-import type { Handler } from '../../../src/broker/requests/handler.ts'
+import type { Handler } from '../../../src/broker/dispatch/handler.ts'
 import { encodeRequest } from '../../../src/protocol/header.ts'
 import type { AnyField } from '../../../src/protocol/schema.ts'
 import { WholeValues } from '../../attack/plausible-values.ts'

@@ -1,8 +1,8 @@
 /** `loggerhead remote list`: shows the partitions in a store, as their newest manifests describe them. */
 import type { Command } from 'commander'
 import { forEachConcurrently } from '../../../base/semaphore.ts'
-import { isUnreadable, newestManifest, type StoredPartition } from '../../../storage/remote/catalog.ts'
-import { joinSpans, type Manifest, spansOf } from '../../../storage/remote/manifest.ts'
+import { isUnreadable, newestManifest, type StoredPartition } from '../../../tiering/format/catalog.ts'
+import { joinSpans, type Manifest, spansOf } from '../../../tiering/format/manifest.ts'
 import { printResult } from '../../output/results.ts'
 import { bytesText, tableLines, timeText } from '../../output/table.ts'
 import type { Terminal } from '../../terminal.ts'

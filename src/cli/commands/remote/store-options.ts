@@ -9,18 +9,18 @@ import { NodeClock } from '../../../base/node/node-clock.ts'
 import { nodeWorld } from '../../../base/node/node-world.ts'
 import { parseStoreUrl, STORE_URL_FORMS } from '../../../base/objects/bucket.ts'
 import { type ObjectStore, ObjectStoreError } from '../../../base/objects/object-store.ts'
-import { openStore } from '../../../broker/tiering/open-store.ts'
 import { describeConfigs } from '../../../client/admin/configs.ts'
 import type { KafkaClient } from '../../../client/kafka-client.ts'
-import { ArchiveCache } from '../../../storage/remote/archive.ts'
+import { ArchiveCache } from '../../../tiering/format/archive.ts'
 import {
   isUnreadable,
   listPartitions,
   listTopics,
   type StoredPartition,
   type StoredTopic,
-} from '../../../storage/remote/catalog.ts'
-import { topicPrefix } from '../../../storage/remote/names.ts'
+} from '../../../tiering/format/catalog.ts'
+import { topicPrefix } from '../../../tiering/format/names.ts'
+import { openStore } from '../../../tiering/open-store.ts'
 import { type ConfigOptions, configFrom, withSettings, withSettingsOptions } from '../../config-options.ts'
 import { InputError, UsageError } from '../../failure.ts'
 import { collect } from '../../repeated.ts'

@@ -5,7 +5,7 @@
  * waits longest for its retry decides, and the finished ones after it are sent again.
  */
 import * as v from 'valibot'
-import type { SavedSubscription } from '../../../storage/remote/cluster-snapshot.ts'
+import type { SavedSubscription } from '../../../tiering/format/cluster-snapshot.ts'
 import { positionOf } from './cursor.ts'
 import type { Runner } from './runner.ts'
 import { specSchema, subscriptionName } from './schemas.ts'

@@ -12,10 +12,10 @@
 import { nextTurn, pause, type Timer, waitAtMost } from '../../../base/clock.ts'
 import type { HealthCheck } from '../../../base/health-check.ts'
 import { Semaphore } from '../../../base/semaphore.ts'
-import type { StateMachine } from '../../../broker/internal-topics/internal-topic.ts'
-import type { ReplicatedLog } from '../../../cluster/partitions/replicated-log.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import { isEnd, type LoggedRecord } from '../../../protocol/logged-entry.ts'
+import type { StateMachine } from '../../../state-machines/internal-topic.ts'
+import type { ReplicatedLog } from '../../../state-machines/replicated-log.ts'
 import type { Bus } from '../core/context.ts'
 import { parseKey, Store } from './store.ts'
 

@@ -9,9 +9,9 @@
  * - A store belongs to one term of one leader. After that term, it writes nothing.
  */
 import { packJson, unpackJson } from '../../../base/json/json-frame.ts'
-import type { ReplicatedLog } from '../../../cluster/partitions/replicated-log.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import { isEnd, type KeyedRecord } from '../../../protocol/logged-entry.ts'
+import type { ReplicatedLog } from '../../../state-machines/replicated-log.ts'
 
 const KEY = /^1\/([^/]+)\/([^/]+)\/(.+)$/
 /** More would make one write a long turn of the event loop. */

@@ -3,8 +3,8 @@
  * nothing runs while nobody asks.
  */
 import type { Clock } from '../../../base/clock.ts'
-import type { Answer, Silent } from '../../../broker/insight/insight.ts'
-import type { Slice } from '../../../broker/insight/slice.ts'
+import type { Answer, Silent } from '../../../broker/introspection/insight.ts'
+import type { Slice } from '../../../broker/introspection/slice.ts'
 import type { onTopic } from '../../api/rights.ts'
 import type { Call, Host } from '../route.ts'
 

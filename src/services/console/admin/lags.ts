@@ -6,8 +6,8 @@
  * read, by the producer's timestamps.
  */
 import { forEachConcurrently } from '../../../base/semaphore.ts'
-import type { GroupOffsets } from '../../../broker/insight/group-lists.ts'
-import type { ViewOutput } from '../../../broker/insight/insight.ts'
+import type { GroupOffsets } from '../../../broker/introspection/group-lists.ts'
+import type { ViewOutput } from '../../../broker/introspection/insight.ts'
 import { keyOf, type TopicPartition } from '../../../client/topic-partition.ts'
 import { offsetsBetween } from '../../../protocol/offset-gaps.ts'
 import type { Host } from '../route.ts'

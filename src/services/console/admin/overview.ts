@@ -3,7 +3,7 @@
  * shows it, and the sums over the topics that they may describe. The rest needs DESCRIBE on the cluster.
  */
 import * as v from 'valibot'
-import type { ViewOutput } from '../../../broker/insight/insight.ts'
+import type { ViewOutput } from '../../../broker/introspection/insight.ts'
 import { withoutReasons } from '../../../broker/metrics/health.ts'
 import { onCluster } from '../../api/rights.ts'
 import { route } from '../route.ts'

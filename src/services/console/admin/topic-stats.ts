@@ -2,7 +2,7 @@
  * Knows all topics with their sizes and rates. A rate is the growth of the brokers' counters since the
  * previous reading, so the first reading of a visit has none.
  */
-import type { Silent, ViewOutput } from '../../../broker/insight/insight.ts'
+import type { Silent, ViewOutput } from '../../../broker/introspection/insight.ts'
 import { onTopic } from '../../api/rights.ts'
 import type { Call, Host } from '../route.ts'
 import { brokersOf, byName, Cached, describable, forEachInTurns, gather } from './gather.ts'

@@ -4,8 +4,8 @@
  */
 import * as v from 'valibot'
 import { pause } from '../../../base/clock.ts'
-import type { FaultSpec } from '../../../broker/insight/faults.ts'
-import type { Answer, ViewOutput } from '../../../broker/insight/insight.ts'
+import type { FaultSpec } from '../../../broker/introspection/faults.ts'
+import type { Answer, ViewOutput } from '../../../broker/introspection/insight.ts'
 import { Operation } from '../../../security/acl.ts'
 import { refusal } from '../../api/failure.ts'
 import { between } from '../../api/input.ts'

@@ -11,11 +11,11 @@
  * Invariants: the rights are looked up at each use, and only a write creates the store.
  */
 import { withinTime } from '../../../base/clock.ts'
-import type { KvNode, KvReplica } from '../../../broker/kv/kv-node.ts'
 import { ALL_RIGHTS, type ClientRights } from '../../../kv/access/kv-authorizer.ts'
 import { KvError } from '../../../kv/errors.ts'
 import type { Span } from '../../../kv/mvcc/keys.ts'
 import { intersect } from '../../../kv/mvcc/spans.ts'
+import type { KvNode, KvReplica } from '../../../kv/node/kv-node.ts'
 import { refusal } from '../../api/failure.ts'
 import type { Call } from '../route.ts'
 

@@ -1,5 +1,5 @@
 /** Sorts the answers of brokers, so that a page shows what it has, and names who is missing. */
-import type { Answer, ViewInput, ViewName, ViewOutput } from '../../../broker/insight/insight.ts'
+import type { Answer, ViewInput, ViewName, ViewOutput } from '../../../broker/introspection/insight.ts'
 import { refusal } from '../../api/failure.ts'
 import type { Host } from '../route.ts'
 

@@ -1,6 +1,6 @@
 /** Lists the connections of Kafka clients to all brokers. */
 import * as v from 'valibot'
-import type { ClientOrder } from '../../../broker/insight/clients.ts'
+import type { ClientOrder } from '../../../broker/introspection/clients.ts'
 import { onCluster } from '../../api/rights.ts'
 import { kafkaString } from '../listing.ts'
 import { route } from '../route.ts'

@@ -1,6 +1,6 @@
 /** Names a partition in the input of a route, and finds it. The metadata log counts as one. */
 import * as v from 'valibot'
-import type { PartitionName } from '../../../broker/insight/replicas.ts'
+import type { PartitionName } from '../../../broker/introspection/replicas.ts'
 import { METADATA_TOPIC } from '../../../protocol/internal/topic-names.ts'
 import { refusal } from '../../api/failure.ts'
 import { partitionNumber } from '../../api/input.ts'

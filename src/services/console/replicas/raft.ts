@@ -3,7 +3,7 @@
  * without a leader.
  */
 import * as v from 'valibot'
-import type { Answer, ViewOutput } from '../../../broker/insight/insight.ts'
+import type { Answer, ViewOutput } from '../../../broker/introspection/insight.ts'
 import { LISTING } from '../listing.ts'
 import { askOwn } from '../operations/answers.ts'
 import { route } from '../route.ts'

@@ -3,7 +3,7 @@
  * the group at the time, so they ask all brokers.
  */
 import * as v from 'valibot'
-import type { Answer } from '../../../broker/insight/insight.ts'
+import type { Answer } from '../../../broker/introspection/insight.ts'
 import { onGroup, onTopic } from '../../api/rights.ts'
 import { kafkaString, LISTING } from '../listing.ts'
 import { split } from '../operations/answers.ts'

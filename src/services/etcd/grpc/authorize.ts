@@ -14,7 +14,7 @@ import {
   TxnRequest,
 } from '../../../kv/messages.ts'
 import { checkTxn } from '../../../kv/mvcc/check.ts'
-import type { Reading } from '../../../kv/region/reads.ts'
+import type { Reading } from '../../../kv/replica/reads.ts'
 import type { KvStore } from '../../../kv/server/kv-store.ts'
 import { allOf } from '../../../kv/server/lock-waiters.ts'
 import { type DecodedMessage, decodeMessage } from '../../../protocol/protobuf/protobuf-message.ts'

@@ -11,7 +11,7 @@ import type { RpcHeaders } from '../../../base/rpc.ts'
 import type { KvAuthorizer } from '../../../kv/access/kv-authorizer.ts'
 import { KvError } from '../../../kv/errors.ts'
 import type { Session } from '../../../kv/machine/sessions.ts'
-import type { Reading, ReadLevel } from '../../../kv/region/reads.ts'
+import type { Reading, ReadLevel } from '../../../kv/replica/reads.ts'
 
 const LEVELS: readonly string[] = ['log', 'index', 'lease', 'local'] satisfies ReadLevel[]
 

@@ -14,8 +14,8 @@ import { type Clock, nextTurn, pause, type Timer, TurnBudget, withinTime } from 
 import type { Logger } from '../../../base/logger.ts'
 import { Queue } from '../../../base/queue.ts'
 import { Semaphore } from '../../../base/semaphore.ts'
-import type { LogPlace, SharedLog, SharedRecord } from '../../../broker/internal-topics/shared-log.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
+import type { LogPlace, SharedLog, SharedRecord } from '../../../state-machines/shared-log.ts'
 import type { PastTopics } from '../../service.ts'
 import { type LoggedText, RegistryState } from '../state/state.ts'
 

@@ -3,7 +3,7 @@
 import { type Clock, TurnBudget } from '../../../base/clock.ts'
 import type { Logger } from '../../../base/logger.ts'
 import type { Owner } from '../../../base/owner-quota.ts'
-import type { SharedLog } from '../../../broker/internal-topics/shared-log.ts'
+import type { SharedLog } from '../../../state-machines/shared-log.ts'
 import type { PastTopics } from '../../service.ts'
 import { type Command, decide } from '../state/decisions.ts'
 import { RegistryError } from '../state/errors.ts'

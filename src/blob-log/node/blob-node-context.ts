@@ -1,0 +1,28 @@
+/** Defines the parts of a broker that its blob logs use. */
+
+import type { Clock, TurnBudget } from '../../base/clock.ts'
+import type { Logger } from '../../base/logger.ts'
+import type { Random } from '../../base/random.ts'
+import type { RetentionClock } from '../../base/retention-clock.ts'
+import type { Cluster } from '../../cluster/cluster.ts'
+import type { Config } from '../../settings/load.ts'
+import type { InternalTopics } from '../../state-machines/internal-topics.ts'
+import type { StateMachines } from '../../state-machines/state-machines.ts'
+import type { Cleaner } from '../../storage/directory/cleaner.ts'
+import type { DiskSpace } from '../../storage/directory/disk-space.ts'
+import type { LogDirectory } from '../../storage/directory/log-directory.ts'
+
+export interface BlobNodeContext {
+  readonly config: Config
+  readonly cluster: Cluster
+  readonly internalTopics: InternalTopics
+  readonly machines: StateMachines
+  readonly directories: readonly LogDirectory[]
+  readonly space: DiskSpace
+  readonly cleaner: Pick<Cleaner, 'collectors' | 'wake'>
+  readonly turnBudget: TurnBudget
+  readonly clock: Clock
+  readonly time: RetentionClock
+  readonly random: Random
+  readonly logger: Logger
+}

@@ -1,0 +1,107 @@
+/**
+ * Alters settings for AlterConfigs and IncrementalAlterConfigs. Returns one result for each resource, in the
+ * order of the request.
+ */
+
+import { ConfigResource } from '../../cluster/metadata/metadata.ts'
+import type { StoredConfigs } from '../../cluster/metadata/resource-configs.ts'
+import { KafkaError } from '../../protocol/errors.ts'
+import { Operation } from '../../security/acl.ts'
+import { ownerOf, type Principal } from '../../security/authorizer.ts'
+import type { Alteration, ConfigAlterations } from '../../settings/alter.ts'
+import { DEAD_LETTER_COPIES, DEAD_LETTER_TOPIC } from '../../settings/group-settings.ts'
+import type { Users } from '../authentication/users.ts'
+import { isAllowedOnTopic, isGrantedOnNamedTopic } from '../requests/access.ts'
+import { budgetOf } from '../requests/metered-request.ts'
+import type { RequestContext } from '../requests/request-context.ts'
+import { type WireError, wireErrorOf } from '../requests/wire-error.ts'
+
+type AlterationContext = RequestContext<{ readonly alterations: ConfigAlterations; readonly users: Users }>
+
+export interface AlterationResponse extends WireError {
+  resourceType: number
+  resourceName: string
+}
+
+export async function alterEach(
+  alterations: readonly Alteration[],
+  validateOnly: boolean,
+  context: AlterationContext,
+): Promise<AlterationResponse[]> {
+  const counts = new Map<string, number>()
+  for (const alteration of alterations) {
+    const key = keyOf(alteration)
+    counts.set(key, (counts.get(key) ?? 0) + 1)
+  }
+  const answers: AlterationResponse[] = []
+  for (const alteration of alterations) {
+    const isRepeated = counts.get(keyOf(alteration))! > 1
+    answers.push(await answer(alteration, isRepeated, validateOnly, context))
+    await budgetOf(context).pause()
+  }
+  return answers
+}
+
+async function answer(
+  alteration: Alteration,
+  isRepeated: boolean,
+  validateOnly: boolean,
+  context: AlterationContext,
+): Promise<AlterationResponse> {
+  const { resourceType, resourceName } = alteration
+  try {
+    if (isRepeated) throw new KafkaError('INVALID_REQUEST', 'Each resource must appear at most once.')
+    await context.broker.alterations.alter(alteration, validateOnly, (present, wanted) => ({
+      owner: ownerOf(context.session.user),
+      runAs:
+        resourceType === ConfigResource.GROUP
+          ? deadLetterUserOf(alteration, present, wanted, context)
+          : undefined,
+    }))
+    return { errorCode: 0, errorMessage: null, resourceType, resourceName }
+  } catch (error) {
+    return { ...wireErrorOf(error, context.broker), resourceType, resourceName }
+  }
+}
+
+function keyOf({ resourceType, resourceName }: Alteration): string {
+  return `${resourceType}:${resourceName}`
+}
+
+/**
+ * Returns the user with whose rights a group's dead letters are written from now on: the last one who has
+ * decided where they go or what they contain. A change of other settings lends nobody's rights to that
+ * decision.
+ */
+function deadLetterUserOf(
+  { operations }: Alteration,
+  present: StoredConfigs,
+  wanted: ReadonlyMap<string, string>,
+  context: AlterationContext,
+): Principal | undefined {
+  const { user, userId, clientHost: host } = context.session
+  const caller = { user, host, userId: userId ?? context.broker.users.idOf(user) }
+  const isChanged = (setting: string) => wanted.get(setting) !== present.value.get(setting)
+  const isNamed = (setting: string) => operations?.some(({ name }) => name === setting)
+  const topic = wanted.get(DEAD_LETTER_TOPIC)
+  if (!isChanged(DEAD_LETTER_TOPIC) && !isChanged(DEAD_LETTER_COPIES)) {
+    // Setting the same topic again is how another user takes over.
+    const takesOver = topic && isNamed(DEAD_LETTER_TOPIC) && isAllowedOnTopic(context, Operation.WRITE, topic)
+    return takesOver ? caller : present.runAs
+  }
+  if (!topic) return isChanged(DEAD_LETTER_COPIES) ? caller : present.runAs
+  if (!isGrantedOnNamedTopic(context, Operation.WRITE, topic))
+    throw new KafkaError(
+      'TOPIC_AUTHORIZATION_FAILED',
+      `${DEAD_LETTER_TOPIC} needs the right WRITE on the topic ${topic}`,
+    )
+  // Otherwise a user without READ could turn copies on, and wait until an administrator names a topic.
+  const inheritsCopies =
+    isNamed(DEAD_LETTER_COPIES) === false && /true/i.test(wanted.get(DEAD_LETTER_COPIES) ?? '')
+  if (inheritsCopies && context.broker.authorizer && (present.runAs?.user ?? user) !== user)
+    throw new KafkaError(
+      'INVALID_CONFIG',
+      `another user has set ${DEAD_LETTER_COPIES}=true, and the copies would use your rights: set it to true or false in the same request`,
+    )
+  return caller
+}

@@ -1,0 +1,161 @@
+/** Creates topics for clients, and checks the settings that clients request for them. */
+
+import type { Owner } from '../../base/owner-quota.ts'
+import type { Cluster } from '../../cluster/cluster.ts'
+import type { Charge } from '../../cluster/controller/controller.ts'
+import { ConfigResource, type TopicImage } from '../../cluster/metadata/metadata.ts'
+import { ErrorCode, errorName, KafkaError } from '../../protocol/errors.ts'
+import { SCHEMAS_TOPIC } from '../../protocol/internal/topic-names.ts'
+import { CreateTopics } from '../../protocol/messages/create-topics.ts'
+import { DeleteTopics } from '../../protocol/messages/delete-topics.ts'
+import type { AnyApi, DecodedResponseOf } from '../../protocol/schema.ts'
+import type { SettingsReader } from '../../settings/broker-settings.ts'
+import type { IgnoredSettings } from '../../settings/in-force.ts'
+import { isSourceSetting } from '../../settings/tiering/source-settings.ts'
+import { requireTierRules } from '../../settings/tiering/topic-rules.ts'
+import { parseTopicSettings, requireCompaction, type TopicOverrides } from '../../settings/topic-settings.ts'
+import type { TopicProtection } from '../../state-machines/protection.ts'
+import type { TopicAdmin, WantedTopic } from '../../state-machines/topic-admin.ts'
+
+/**
+ * Sends a request of this broker to the controller, and returns the response. `owner` gets what it creates.
+ */
+export type AskController = (
+  api: AnyApi,
+  version: number,
+  request: Readonly<Record<string, unknown>>,
+  owner?: Owner,
+) => Promise<Readonly<Record<string, unknown>>>
+
+/** Creates topics that a client requests explicitly, and topics that a client uses before they exist. */
+export class TopicCreation implements TopicAdmin {
+  readonly #cluster: Cluster
+  readonly #askController: AskController
+  readonly #settings: SettingsReader
+  readonly #ignored: IgnoredSettings
+  readonly protection: TopicProtection
+
+  constructor(
+    cluster: Cluster,
+    settings: SettingsReader,
+    ignored: IgnoredSettings,
+    protection: TopicProtection,
+    askController: AskController,
+  ) {
+    this.#cluster = cluster
+    this.#askController = askController
+    this.#settings = settings
+    this.#ignored = ignored
+    this.protection = protection
+  }
+
+  /**
+   * Creates topics. If `validateOnly` is true, only checks whether they could be created. Returns one result
+   * for each topic, in the same order.
+   */
+  async create(
+    topics: readonly WantedTopic[],
+    validateOnly: boolean,
+    charge?: Charge,
+  ): Promise<(TopicImage | KafkaError)[]> {
+    const wanted = topics
+      .map(withOwnDefaults)
+      .map(topic => ({ ...topic, configs: () => this.#parseSettings(topic) }))
+    const created = await this.#cluster.admin.createTopics(wanted, validateOnly, charge)
+    const { metadata } = this.#cluster
+    for (const topic of validateOnly ? [] : created) {
+      if (topic instanceof KafkaError) continue
+      this.#ignored.warnOfTopic(topic.name, metadata.configsOf(ConfigResource.TOPIC, topic.name))
+    }
+    return created
+  }
+
+  /**
+   * Creates a topic because it is used before it exists. Without `options`, it has the broker's default
+   * settings. If another broker is the controller, asks that one. Throws if the topic cannot be created.
+   */
+  async createOnUse(name: string, options: Partial<WantedTopic> = {}): Promise<TopicImage> {
+    try {
+      return await this.createNew(name, options)
+    } catch (error) {
+      // Another request might have created the topic in the meantime.
+      const present = await this.#cluster.whenUsable(this.#cluster.metadata.findTopic(name))
+      if (present && error instanceof KafkaError) return present
+      throw error
+    }
+  }
+
+  async createNew(name: string, options: Partial<WantedTopic>): Promise<TopicImage> {
+    const wanted = { partitions: -1, replicationFactor: -1, assignments: [], configs: [], ...options, name }
+    // The settings may be a client's, as in a streams group, and its rights on the cluster are unknown.
+    const source = wanted.configs.find(one => isSourceSetting(one.name))
+    if (source) throw new KafkaError('INVALID_CONFIG', `only CreateTopics may set ${source.name}`)
+    const [topic] = this.#cluster.isController
+      ? await this.create([wanted], false)
+      : [await this.#createThere(wanted)]
+    if (topic instanceof KafkaError) throw topic
+    return topic!
+  }
+
+  async delete(topicId: string): Promise<void> {
+    const cluster = this.#cluster
+    // A broker that is alone serves no requests of brokers, not even its own.
+    if (!cluster.hasOthers) {
+      const topic = cluster.metadata.findTopicById(topicId)
+      if (!topic) return
+      return cluster.admin.deleteTopic(topic).catch(error => {
+        if (cluster.metadata.findTopicById(topicId)) throw error // or another caller was faster
+      })
+    }
+    const request = { topics: [{ name: null, topicId }], topicNames: [], timeoutMs: TIMEOUT_MS }
+    const answer = await this.#askController(DeleteTopics, 6, request)
+    const { errorCode } = (answer as DecodedResponseOf<typeof DeleteTopics>).responses[0]!
+    if (errorCode !== ErrorCode.NONE && errorCode !== ErrorCode.UNKNOWN_TOPIC_ID)
+      throw new KafkaError(errorName(errorCode) ?? 'UNKNOWN_SERVER_ERROR')
+  }
+
+  #parseSettings({ name, configs, partitions, assignments }: WantedTopic): TopicOverrides {
+    const wanted = parseTopicSettings(this.#settings, configs)
+    if (name === SCHEMAS_TOPIC) {
+      requireCompaction(name, wanted)
+      if (Math.max(partitions, [...assignments].length) > 1)
+        throw new KafkaError(
+          'INVALID_PARTITIONS',
+          `${name} must have one partition, which orders all schemas`,
+        )
+    }
+    requireTierRules({ name, wanted }, this.#settings)
+    // MirrorMaker and a restore copy the settings of their source, and a refusal would leave them without
+    // schemas.
+    return this.protection.withoutIgnored(name, wanted)
+  }
+
+  async #createThere({
+    name,
+    owner,
+    partitions,
+    replicationFactor,
+    configs,
+  }: WantedTopic): Promise<TopicImage | KafkaError> {
+    const topic = { name, numPartitions: partitions, replicationFactor, assignments: [], configs }
+    const [, version] = CreateTopics.versions
+    const request = { topics: [topic], timeoutMs: TIMEOUT_MS, validateOnly: false }
+    const answer = await this.#askController(CreateTopics, version, request, owner)
+    const [result] = (answer as DecodedResponseOf<typeof CreateTopics>).topics
+    const { errorCode, errorMessage } = result!
+    if (errorCode !== ErrorCode.NONE)
+      return new KafkaError(errorName(errorCode) ?? 'UNKNOWN_SERVER_ERROR', errorMessage ?? undefined)
+    const created = await this.#cluster.whenUsable(this.#cluster.metadata.findTopic(name))
+    return created ?? new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', 'the topic was deleted at once')
+  }
+}
+
+const TIMEOUT_MS = 5_000
+
+/** A client may create `_schemas` before the registry does, and the defaults of the broker do not suit it. */
+function withOwnDefaults(topic: WantedTopic): WantedTopic {
+  if (topic.name !== SCHEMAS_TOPIC) return topic
+  const usesDefault = topic.partitions === -1 && [...topic.assignments].length === 0
+  const configs = [{ name: 'cleanup.policy', value: 'compact' }, ...topic.configs]
+  return { ...topic, partitions: usesDefault ? 1 : topic.partitions, configs }
+}

@@ -1,0 +1,142 @@
+/**
+ * Defines all parts of the broker that request handlers see. The folders below this one never import it: each
+ * declares the few parts that it needs, as the parameter of `RequestContext`.
+ */
+
+import type { BackgroundTasks } from '../../base/background-tasks.ts'
+import type { StoreTraffic } from '../../base/objects/metered-store.ts'
+import type { RetentionClock } from '../../base/retention-clock.ts'
+import type { Certificates } from '../../certificates/certificates.ts'
+import type { Partition } from '../../cluster/partitions/partition.ts'
+import type { GroupCoordinator } from '../../coordinator/group-coordinator.ts'
+import type { TransactionCoordinator } from '../../coordinator/transaction-coordinator.ts'
+import type { KeyValueStore } from '../../kv/node/key-value-store.ts'
+import type { ApiVersion } from '../../protocol/messages/api-versions.ts'
+import type { NodeProblems } from '../../protocol/messages/describe-log-dirs.ts'
+import type { AnyApi } from '../../protocol/schema.ts'
+import type { SignedLogins } from '../../security/signed-login.ts'
+import type { SettingsAgreement } from '../../settings/agreement.ts'
+import type { ConfigAlterations } from '../../settings/alter.ts'
+import type { LogLevels } from '../../settings/log-levels.ts'
+import type { StateMachines } from '../../state-machines/state-machines.ts'
+import type { Cleaner } from '../../storage/directory/cleaner.ts'
+import type { DiskSpace } from '../../storage/directory/disk-space.ts'
+import type { LogDirectory } from '../../storage/directory/log-directory.ts'
+import type { BucketReader } from '../../tiering/leader/bucket-reader.ts'
+import type { Tiers } from '../../tiering/leader/tiers.ts'
+import type { SubscriptionStates } from '../../tiering/subscription-states.ts'
+import type { KeyCounter } from '../admin/key-counter.ts'
+import type { TopicCreation } from '../admin/topic-creation.ts'
+import type { TopicEncoder } from '../admin/topic-encoder.ts'
+import type { TokenIssuer } from '../authentication/token-issuer.ts'
+import type { Users } from '../authentication/users.ts'
+import type { FetchParts } from '../fetching/fetch-parts.ts'
+import type { FetchSessions, SessionPartition } from '../fetching/fetch-sessions.ts'
+import type { AckDeadlines } from '../requests/ack-deadlines.ts'
+import type { AppendTraces } from '../requests/append-traces.ts'
+import type { AnyBody, BrokerCore, PendingResponse, RequestContext } from '../requests/request-context.ts'
+import type { Sharing } from '../share-groups/open-sharing.ts'
+import type { ClientTelemetry } from '../telemetry/client-telemetry.ts'
+import type { Participants } from '../transactions/participants.ts'
+
+/** The parts of the broker that request handlers use. All requests share them. */
+export interface BrokerContext extends BrokerCore, FetchParts {
+  /** The settings of all brokers, for whatever deletes data. */
+  readonly agreement: SettingsAgreement
+  readonly alterations: ConfigAlterations
+  readonly certificates: Pick<Certificates, 'renewer' | 'all' | 'byListener' | 'byPort' | 'lend' | 'run'>
+  readonly logLevels: LogLevels
+  /** Returns the APIs that ApiVersions currently lists. */
+  readonly apis: () => readonly ApiVersion[]
+  readonly tokens: TokenIssuer
+  readonly users: Users
+  readonly signedLogins: SignedLogins
+  readonly directories: readonly LogDirectory[]
+  readonly space: DiskSpace
+  readonly cleaner: Pick<Cleaner, 'collectors' | 'wake'>
+  readonly groups: GroupCoordinator
+  readonly transactions: TransactionCoordinator
+  /** Connects transactions with the partitions in which they write. */
+  readonly participants: Participants
+  readonly sharing: Sharing
+  readonly fetchSessions: FetchSessions
+  readonly store: KeyValueStore
+  /** The state machines of the internal topics that services have added. */
+  readonly machines: StateMachines
+  readonly keys: KeyCounter
+  readonly topicCreation: TopicCreation
+  readonly topicEncoder: TopicEncoder
+  readonly telemetry: ClientTelemetry
+  readonly tasks: BackgroundTasks
+  /** The clock for whatever deletes data by its age. */
+  readonly time: RetentionClock
+  /**
+   * Returns the reason why producers may not append to a partition at the moment, or undefined if they may.
+   */
+  readonly refusesAppends: (partition: Partition) => string | undefined
+  /** Limits the time for which producers wait until their records are committed. */
+  readonly ackDeadlines: AckDeadlines
+  readonly traces: AppendTraces
+  /** Undefined in a broker without services. */
+  readonly subscriptions: SubscriptionStates | undefined
+  /** Returns the health checks that have a reason. There are none until the broker has started. */
+  health: () => NodeProblems['warnings']
+  /** Asks another node what is wrong with it. Never rejects. */
+  problemsOf: (nodeId: number) => Promise<NodeProblems>
+  /** Undefined until tiered storage is loaded. */
+  remote: RemoteStorage | undefined
+  /** An object that can answer requests in place of their handlers. Tests use it to inject errors. */
+  interceptor: Interceptor | undefined
+  consumerObserver: ConsumerObserver | undefined
+}
+
+/** A request as its handler sees it, with all parts of the broker. */
+export type HandlerContext = RequestContext<BrokerContext>
+
+/** The parts of tiered storage that handlers, metrics and views use. */
+export interface RemoteStorage {
+  readonly tiers: Tiers
+  readonly reader: BucketReader
+  readonly traffic: StoreTraffic
+  /** The text of the health check, if something is wrong. */
+  readonly problem: string | undefined
+}
+
+/** A decoded request on its way to the handler. */
+export interface Call {
+  readonly api: AnyApi
+  readonly request: AnyBody
+  readonly context: HandlerContext
+  /** Passes a request to the handler of this API, and returns the handler's response. */
+  handle(request: AnyBody): PendingResponse
+}
+
+/** Sees what consumers do. With it, an embedded broker can tell a test that they have begun to read. */
+export interface ConsumerObserver {
+  onJoin(context: RequestContext, groupId: string): void
+  /** Receives the partitions or the active tasks that a member says it owns. Null means "as before". */
+  onHeartbeat(context: RequestContext, groupId: string, owned: object | null): void
+  /** Receives all partitions of a fetch, also those that only its session names. */
+  onFetch(context: RequestContext, partitions: readonly SessionPartition[]): void
+}
+
+/**
+ * Intercepts requests before they reach their handlers. An interceptor can pass a request on, change the
+ * response, or answer the request itself.
+ */
+export interface Interceptor {
+  /** Returns the response, or null if there is none. Throws or rejects if the connection must be closed. */
+  serve(call: Call): PendingResponse
+  /** Implements `ServiceHost.faultsFor`. */
+  faultsFor?(operation: string, bucket: string): readonly AppliedFault[]
+}
+
+/** A fault that a service carries out itself. */
+export interface AppliedFault {
+  readonly when: 'before' | 'after'
+  readonly effect:
+    | { readonly kind: 'error'; readonly error: string }
+    | { readonly kind: 'delay' | 'disconnect' }
+  /** Resolves when the fault's delay has passed, or `signal` is aborted. */
+  wait(signal: AbortSignal): Promise<void>
+}

@@ -1,0 +1,59 @@
+/** Serves requests that other brokers have passed on, or have sent on their own behalf. */
+
+import { PeerMethod } from '../../cluster/links/peer-methods.ts'
+import { NO_CLIENT, type PeerClient } from '../../cluster/links/peers.ts'
+import { KafkaError } from '../../protocol/errors.ts'
+import { ForwardedLoad } from '../requests/forwarded-load.ts'
+import type { BrokerCore, Held } from '../requests/request-context.ts'
+import { flowOf } from '../requests/request-scheduler.ts'
+import { decodeSender } from '../requests/sender.ts'
+import type { ClientSoftware, Session } from '../requests/session.ts'
+import type { EncodedResponse } from './dispatch.ts'
+
+const SIZE_BYTES = 4
+const nothing = () => {}
+
+interface RequestDispatcher {
+  dispatch(
+    frame: Buffer,
+    session: Session,
+    ref: null,
+    holder: Held,
+  ): EncodedResponse | Promise<EncodedResponse>
+}
+
+/** Begins to serve the requests of Kafka's protocol that come from other brokers. */
+export function serveOtherBrokers(
+  { cluster, clock, resources }: BrokerCore,
+  dispatcher: RequestDispatcher,
+): void {
+  const load = new ForwardedLoad(clock)
+  cluster.peers.handle(PeerMethod.FORWARD, ({ body, client }) => {
+    if (!cluster.isController) throw new KafkaError('NOT_CONTROLLER')
+    const run = () => serve(dispatcher, body, client)
+    if (decodeSender(client).isInternal) return run()
+    const flow = flowOf(`API ${body.readUInt16BE(0)}`, client)
+    return load.run(flow, body.length, resources.scheduler.isOverrun(clock.mono()), run)
+  })
+  cluster.peers.handle(PeerMethod.SERVE_BROKER, ({ body }) => serveAsBroker(dispatcher, body))
+}
+
+/** Serves a request that a broker makes on its own behalf. Both frames are without their size. */
+export function serveAsBroker(dispatcher: RequestDispatcher, frame: Buffer): Promise<Buffer> {
+  return serve(dispatcher, frame, NO_CLIENT)
+}
+
+async function serve(dispatcher: RequestDispatcher, frame: Buffer, client: PeerClient): Promise<Buffer> {
+  const session: Session = {
+    ...decodeSender(client),
+    software: UNKNOWN,
+    advertised: { host: '', port: -1 }, // no request for the controller needs it
+    isClosed: false,
+    onClose: () => nothing,
+    mute: nothing,
+  }
+  const answer = await dispatcher.dispatch(frame, session, null, { held: null, heldBytes: 0 })
+  return Buffer.concat(answer ?? []).subarray(SIZE_BYTES)
+}
+
+const UNKNOWN: ClientSoftware = { name: 'unknown', version: 'unknown' }

@@ -1,0 +1,316 @@
+/**
+ * Writes a dead letter for each record that a share group has rejected or given up on (KIP-1191).
+ *
+ * Each write checks the prefix of the topic's name, the topic's consent, and the rights of the user who has
+ * set up the letters. A group can subscribe to other topics later, and a user can lose a right.
+ *
+ * Invariant: a record is archived only after its letter is committed. After a failure or a new leader, a
+ * letter can be written twice. Unlike in Kafka, it is never dropped.
+ */
+import { type Clock, nextTurn } from '../../base/clock.ts'
+import { Semaphore } from '../../base/semaphore.ts'
+import { LEADER_TIMEOUT_MS, type Leaders, requireSuccess } from '../../cluster/broker-request.ts'
+import type { Cluster } from '../../cluster/cluster.ts'
+import { ConfigResource, type TopicImage } from '../../cluster/metadata/metadata.ts'
+import type { Partition } from '../../cluster/partitions/partition.ts'
+import type { Range, Status } from '../../coordinator/delivery/ranges.ts'
+import { KafkaError } from '../../protocol/errors.ts'
+import { Produce } from '../../protocol/messages/produce.ts'
+import { buildBatch, currentInput, type OpenBatch, openRecords } from '../../protocol/record.ts'
+import { BATCH_HEADER_BYTES } from '../../protocol/record-batch.ts'
+import { type RecordInput, recordBytes } from '../../protocol/record-writer.ts'
+import { Operation } from '../../security/acl.ts'
+import { ownerOf } from '../../security/authorizer.ts'
+import type { SettingsReader } from '../../settings/broker-settings.ts'
+import { DEAD_LETTER_TOPIC } from '../../settings/group-settings.ts'
+import type { TopicCreation } from '../admin/topic-creation.ts'
+import type { Users } from '../authentication/users.ts'
+import { readBatches } from '../fetching/log-batches.ts'
+import { type Asking, askingOf, isGrantedOnTopic, mayCreateTopic } from '../requests/access.ts'
+import type { QueueSettings } from './queue-settings.ts'
+
+export interface DeadLetterOptions extends Pick<Asking['broker'], 'authorizer' | 'internalTopics'> {
+  readonly cluster: Cluster
+  readonly users: Users
+  readonly clock: Clock
+  readonly settings: SettingsReader
+  readonly topicCreation: TopicCreation
+  readonly leaders: Leaders
+}
+
+/** The share partition whose records need letters. */
+export interface LetterSource {
+  readonly groupId: string
+  readonly partition: Partition
+  readonly settings: QueueSettings
+  /** Finishes offsets, of which `letters` have got one. Throws if the source has ended. */
+  archive(first: number, last: number, letters: number): void
+}
+
+/** The parts of a record that its letter has. */
+type Original = Omit<RecordInput, 'timestamp'> & { readonly offset: number }
+
+interface Shape {
+  readonly bytes: number
+  readonly hasKey: boolean
+}
+
+interface Letter extends Shape {
+  readonly record: RecordInput
+  readonly sourceOffset: number
+}
+
+interface TopicRules {
+  readonly bytesMax: number
+  readonly needsKeys: boolean
+}
+
+const HEADER_PREFIX = '__dlq.errors.'
+const CONSENT = 'errors.deadletterqueue.group.enable'
+const PREFIX = 'errors.deadletterqueue.topic.name.prefix'
+const AUTO_CREATE = 'errors.deadletterqueue.auto.create.topics.enable'
+const READ_BYTES = 16 << 10
+const BATCH_BYTES_MAX = 1 << 20
+/** The number of records that one turn of the event loop reads, or writes. */
+const TURN_RECORDS = 1_000
+/** Number of headers that count as one record of a turn. */
+const HEADERS_PER_RECORD = 16
+/** The number of offsets in one call of `write`. */
+const PASS_OFFSETS = 20_000
+const DECODED_HEADERS_MAX = 100
+const COPYING_AT_ONCE = 8
+const ALL_REPLICAS = -1
+
+export class DeadLetters {
+  readonly #options: DeadLetterOptions
+  /** A copy can need a whole inflated batch in memory. */
+  readonly #copying = new Semaphore(COPYING_AT_ONCE)
+  /** The shapes of the copies that their topic would refuse, by offset. A retry need not read them again. */
+  readonly #refused = new WeakMap<LetterSource, Map<number, Shape>>()
+
+  constructor(options: DeadLetterOptions) {
+    this.#options = options
+  }
+
+  /**
+   * Writes the letters for some ranges. Rejects if any is missing afterwards, with the remedy in its text.
+   */
+  async write(source: LetterSource, ranges: readonly Range[]): Promise<void> {
+    const { hasDeadLetters, copiesRecords } = source.settings
+    if (!hasDeadLetters) for (const { first, last } of ranges) source.archive(first, last, 0)
+    else if (!copiesRecords) await this.#write(source, ranges, undefined)
+    else {
+      // A queue whose records are on their way from the bucket waits without a turn, and then calls again.
+      const loads: Promise<void>[] = []
+      await this.#copying.run(() => this.#write(source, ranges, loads))
+      await Promise.all(loads)
+    }
+  }
+
+  /** With `loads`, the letters have copies of their records, as far as these are at hand. */
+  async #write(source: LetterSource, ranges: readonly Range[], loads: Promise<void>[] | undefined) {
+    const copies = loads !== undefined
+    const topic = await this.#requireTopic(source, copies)
+    const rules = this.#rulesOf(topic)
+    const known = copies ? this.#refused.get(source) : undefined
+    const [refused, wanted] = [new Map<number, Shape>(), new Map<number, Status>()]
+    for (const [offset, status] of offsetsOf(ranges)) {
+      const shape = known?.get(offset)
+      if (shape && findNeed(shape, rules)) refused.set(offset, shape)
+      else if (wanted.set(offset, status).size === PASS_OFFSETS) break
+    }
+    this.#refused.set(source, copies ? refused : new Map())
+    const bytesMax = Math.min(rules.bytesMax - BATCH_HEADER_BYTES, BATCH_BYTES_MAX)
+    let batch: Letter[] = []
+    let bytes = 0
+    for await (const record of copies
+      ? this.#recordsOf(source.partition, wanted, loads)
+      : offsetsOnly(wanted)) {
+      const letter = letterOf(source, wanted.get(record.offset)!, record)
+      // A letter that the topic would refuse must not keep the others back.
+      if (findNeed(letter, rules)) {
+        refused.set(record.offset, { bytes: letter.bytes, hasKey: letter.hasKey })
+        continue
+      }
+      if (bytes + letter.bytes > bytesMax || batch.length === TURN_RECORDS) {
+        await this.#send(source, batch, copies)
+        batch = []
+        bytes = 0
+      }
+      batch.push(ownCopyOf(letter))
+      bytes += letter.bytes
+    }
+    await this.#send(source, batch, copies)
+    for (const [offset, shape] of refused)
+      refuse(`the letter for offset ${offset} needs ${findNeed(shape, rules)} in ${topic.name}`)
+  }
+
+  #rulesOf({ name }: TopicImage): TopicRules {
+    const { cluster, settings } = this.#options
+    const own = cluster.metadata.configsOf(ConfigResource.TOPIC, name)
+    return {
+      bytesMax: Number(own.get('max.message.bytes') ?? settings.value('message.max.bytes')),
+      needsKeys: (own.get('cleanup.policy') ?? settings.value('log.cleanup.policy')).includes('compact'),
+    }
+  }
+
+  /**
+   * `copies` is that of the letters at hand, because the group's settings may have changed since they were
+   * read.
+   */
+  #requireRights({ settings: { runAs, deadLetterTopic }, partition }: LetterSource, copies: boolean): void {
+    if (!runAs) return
+    const { metadata } = this.#options.cluster
+    const asking = askingOf(this.#options, runAs)
+    const fail = (problem: string) =>
+      refuse(
+        `the user ${runAs.user} ${problem}: grant that right, or set ${DEAD_LETTER_TOPIC} as another user`,
+      )
+    if (this.#options.users.hasEnded(runAs))
+      refuse(
+        `the user ${runAs.user} was deleted or revoked: set ${DEAD_LETTER_TOPIC} again to use your own rights`,
+      )
+    const rights = [
+      [copies ? 'READ' : 'DESCRIBE', partition.topic],
+      ['WRITE', deadLetterTopic],
+    ] as const
+    for (const [operation, topic] of rights)
+      if (!isGrantedOnTopic(asking, Operation[operation], topic))
+        fail(`lacks ${operation} on the topic ${topic}`)
+    if (!metadata.findTopic(deadLetterTopic) && !mayCreateTopic(asking, deadLetterTopic))
+      fail(`lacks CREATE on the topic ${deadLetterTopic}`)
+  }
+
+  async #requireTopic(source: LetterSource, copies: boolean): Promise<TopicImage> {
+    const { deadLetterTopic: name, runAs } = source.settings
+    const { cluster, settings, topicCreation } = this.#options
+    const prefix = settings.value(PREFIX) ?? ''
+    if (!name.startsWith(prefix)) refuse(`the name ${name} must begin with ${prefix}, which is ${PREFIX}`)
+    const present = cluster.metadata.findTopic(name)
+    if (!present && !settings.value(AUTO_CREATE)) refuse(`create the topic ${name} with ${CONSENT}=true`)
+    this.#requireRights(source, copies)
+    const topic =
+      present ??
+      (await topicCreation.createOnUse(name, {
+        owner: runAs && ownerOf(runAs.user),
+        configs: [{ name: CONSENT, value: 'true' }],
+      }))
+    const consents = cluster.metadata.configsOf(ConfigResource.TOPIC, name).get(CONSENT) === 'true'
+    return consents ? topic : refuse(`set ${CONSENT}=true for the topic ${name}`)
+  }
+
+  async #send(source: LetterSource, letters: readonly Letter[], copies: boolean): Promise<void> {
+    if (letters.length === 0) return
+    const { leaders, clock } = this.#options
+    const topic = await this.#requireTopic(source, copies)
+    const index = source.partition.index % topic.partitions.length
+    const timestamp = clock.wall()
+    const records = buildBatch(letters.map(({ record }) => ({ ...record, timestamp })))
+    const topicData = [{ topicId: topic.topicId, partitionData: [{ index, records }] }]
+    const request = { acks: ALL_REPLICAS, timeoutMs: LEADER_TIMEOUT_MS, topicData }
+    const { responses } = await leaders.ask(leaders.of(topic, index), Produce, request)
+    requireSuccess(responses[0]!.partitionResponses[0]!)
+    for (const { sourceOffset } of letters) source.archive(sourceOffset, sourceOffset, 1)
+  }
+
+  /** Yields a record for each wanted offset. If the log no longer has one, it has nothing but its offset. */
+  async *#recordsOf(
+    partition: Partition,
+    wanted: ReadonlyMap<number, unknown>,
+    loads: Promise<void>[],
+  ): AsyncIterable<Original> {
+    const left = new Set(wanted.keys())
+    let readEnd = 0
+    // The loop does not visit the offsets that are deleted on the way.
+    for (const offset of left) {
+      if (offset >= Math.max(readEnd, partition.logStartOffset)) {
+        const { batches, nextOffset, loading } = await readBatches(partition, offset, READ_BYTES)
+        if (loading) return void loads.push(loading)
+        readEnd = nextOffset
+        for await (const record of this.#recordsIn(batches, partition, left)) yield record
+      }
+      if (left.delete(offset)) yield { offset }
+    }
+  }
+
+  /** Yields the records of some batches that are in `left`, and deletes them there. */
+  async *#recordsIn(
+    batches: readonly Buffer[],
+    { log }: Partition,
+    left: Set<number>,
+  ): AsyncIterable<Original> {
+    let seen = TURN_RECORDS
+    for (const bytes of batches) {
+      const batch = await log.inflater.open(bytes, 0, opened => opened)
+      const { cursor } = batch
+      for (let i = 0; i < batch.count; i++) {
+        if (seen >= TURN_RECORDS) {
+          await nextTurn(this.#options.clock)
+          seen = 0
+        }
+        cursor.next()
+        seen += 1 + cursor.headerCount / HEADERS_PER_RECORD
+        if (!left.delete(batch.baseOffset + cursor.offsetDelta)) continue
+        const { offset, key, value, encodedHeaders } = currentInput(batch)
+        if (cursor.headerCount > DECODED_HEADERS_MAX) yield { offset, key, value, encodedHeaders }
+        // A record that was a dead letter itself has the headers of that one.
+        else
+          yield {
+            offset,
+            key,
+            value,
+            headers: cursor.headers.filter(one => !`${one.key}`.startsWith(HEADER_PREFIX)),
+          }
+      }
+    }
+  }
+}
+
+function* offsetsOf(ranges: readonly Range[]): Generator<[number, Status]> {
+  for (const { first, last, status } of ranges)
+    for (let offset = first; offset <= last; offset++) yield [offset, status]
+}
+
+function offsetsOnly(wanted: ReadonlyMap<number, unknown>): Iterable<Original> {
+  return wanted.keys().map(offset => ({ offset }))
+}
+
+function letterOf({ groupId, partition }: LetterSource, status: Status, original: Original): Letter {
+  const { offset, headers = [], ...rest } = original
+  const facts = {
+    topic: partition.topic,
+    partition: partition.index,
+    offset,
+    group: groupId,
+    'delivery.count': status.count,
+    message: status.label,
+  }
+  const own = Object.entries(facts).map(([name, fact]) => ({
+    key: HEADER_PREFIX + name,
+    value: String(fact),
+  }))
+  const record = { ...rest, headers: [...headers, ...own] }
+  return { record, sourceOffset: offset, bytes: recordBytes(record, 0, TURN_RECORDS), hasKey: !!rest.key }
+}
+
+/** A letter would otherwise keep the whole inflated batch of its record in memory, until it is sent. */
+function ownCopyOf(letter: Letter): Letter {
+  const { key, value, encodedHeaders } = currentInput(firstRecordOf(buildBatch([letter.record])))
+  return { ...letter, record: { key, value, encodedHeaders } }
+}
+
+function firstRecordOf(bytes: Buffer): OpenBatch {
+  const batch = openRecords(bytes, 0)
+  batch.cursor.next()
+  return batch
+}
+
+/** Returns the setting that a topic needs for a letter, if it lacks one. */
+function findNeed({ hasKey, bytes }: Shape, { bytesMax, needsKeys }: TopicRules): string | undefined {
+  if (bytes + BATCH_HEADER_BYTES > bytesMax) return `max.message.bytes=${bytes + BATCH_HEADER_BYTES}`
+  return needsKeys && !hasKey ? 'a key, or cleanup.policy=delete' : undefined
+}
+
+function refuse(remedy: string): never {
+  throw new KafkaError('INVALID_CONFIG', remedy)
+}

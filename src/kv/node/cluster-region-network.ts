@@ -1,0 +1,173 @@
+/**
+ * Lets the regions of the key-value store use the cluster: finds their leaders, and asks the controller for
+ * their partitions. A request for a leader begins with the id of its region (4 bytes).
+ */
+
+import { type Clock, pause } from '../../base/clock.ts'
+import type { Cluster } from '../../cluster/cluster.ts'
+import { PeerMethod } from '../../cluster/links/peer-methods.ts'
+import { nodesOf } from '../../cluster/metadata/metadata.ts'
+import { errorCodeOf } from '../../protocol/error-code-of.ts'
+import { ErrorCode, KafkaError } from '../../protocol/errors.ts'
+import { KV_REGIONS_TOPIC, KV_TOPIC } from '../../protocol/internal/topic-names.ts'
+import { decodeStored, encodeMessage, int64, repeated } from '../../protocol/protobuf/protobuf-message.ts'
+import { kvRegionsTopic, REGION_REPLICAS } from '../../state-machines/broker-topics.ts'
+import type { InternalTopics } from '../../state-machines/internal-topics.ts'
+import { KvError } from '../errors.ts'
+import { ROOT } from '../machine/region-map.ts'
+import type { RegionNetwork } from '../regions/messages.ts'
+
+/** Without brokers, the region is created. The response is the reason for a refusal, as text. */
+const Placement = { region: int64(1), brokerIds: repeated(int64(2)) }
+
+const ID_BYTES = 4
+const CONTROLLER_MS = 5_000
+const POLL_MS = 20
+const NO_MAJORITY = 'it has no leader, so start a majority of its brokers'
+
+export class ClusterRegionNetwork implements RegionNetwork {
+  readonly nodeId: number
+  readonly #cluster: Cluster
+  readonly #internalTopics: InternalTopics
+  readonly #clock: Clock
+  readonly #signal: AbortSignal
+
+  /** `signal` is aborted when the broker stops. */
+  constructor(
+    options: { cluster: Cluster; internalTopics: InternalTopics; clock: Clock },
+    signal: AbortSignal,
+  ) {
+    this.nodeId = options.cluster.nodeId
+    this.#cluster = options.cluster
+    this.#internalTopics = options.internalTopics
+    this.#clock = options.clock
+    this.#signal = signal
+  }
+
+  static split(body: Buffer): [region: number, request: Buffer] {
+    return [body.readUInt32BE(0), body.subarray(ID_BYTES)]
+  }
+
+  async call(region: number, request: Buffer, timeoutMs: number): Promise<Buffer> {
+    const leaderId = this.leaderOf(region)
+    if (leaderId < 0) throw new KvError('NO_LEADER')
+    const body = Buffer.allocUnsafe(ID_BYTES + request.length)
+    body.writeUInt32BE(region)
+    body.set(request, ID_BYTES)
+    try {
+      return await this.#cluster.peers.call(leaderId, PeerMethod.CALL_REGION, body, timeoutMs)
+    } catch (error) {
+      const code = errorCodeOf(error)
+      throw new KvError(
+        code === ErrorCode.NOT_COORDINATOR || code === ErrorCode.NOT_CONTROLLER ? 'NO_LEADER' : 'TIMED_OUT',
+      )
+    }
+  }
+
+  isAlive(nodeId: number): boolean {
+    return nodeId === this.nodeId || (this.#cluster.quorum?.isAlive(nodeId) ?? false)
+  }
+
+  leaderOf(region: number): number {
+    const { topic, index } = this.#partitionOf(region)
+    return topic?.partitions[index] ? this.#cluster.leadershipOf(topic, index).leaderId : -1
+  }
+
+  replicasOf(region: number): number[] {
+    const { topic, index } = this.#partitionOf(region)
+    const image = topic?.partitions[index]
+    return image ? nodesOf(image).toSorted((a, b) => a - b) : []
+  }
+
+  async create(region: number): Promise<void> {
+    const refusal = await this.#internalTopics.require(kvRegionsTopic).then(
+      topic => (topic.partitions.length < region ? this.#place(region, []) : ''),
+      error => String(error.message),
+    )
+    if (refusal) throw new KvError('TIMED_OUT', `${KV_REGIONS_TOPIC} cannot get a partition now: ${refusal}`)
+    await this.#until(() => this.leaderOf(region) >= 0, CONTROLLER_MS)
+    await this.#addReplicas(region)
+  }
+
+  /** A new partition has as many replicas as the first, which may date from a smaller cluster. */
+  async #addReplicas(region: number): Promise<void> {
+    const replicas = this.replicasOf(region)
+    const others = [...this.#cluster.metadata.brokers.keys()].filter(
+      id => !replicas.includes(id) && this.#isUp(id),
+    )
+    if (replicas.length >= REGION_REPLICAS || others.length === 0 || !replicas.every(id => this.#isUp(id)))
+      return
+    const first = region % others.length
+    const wanted = [...replicas, ...others.slice(first), ...others.slice(0, first)]
+    await this.move(region, wanted.slice(0, REGION_REPLICAS))
+  }
+
+  #isUp(id: number): boolean {
+    const { metadata, quorum } = this.#cluster
+    return id === this.nodeId || (metadata.brokers.has(id) && !!quorum?.gossip.isUp(id))
+  }
+
+  async move(region: number, brokerIds: readonly number[]): Promise<void> {
+    if (brokerIds.length === 0) throw new KvError('REGION_NOT_MOVED', 'it needs at least one broker')
+    let ledAt = this.#clock.mono()
+    const findObstacle = () => {
+      const down = brokerIds.find(id => !this.#isUp(id))
+      if (this.leaderOf(region) >= 0) ledAt = this.#clock.mono()
+      if (down !== undefined)
+        return `broker ${down} ${this.#cluster.metadata.brokers.has(down) ? 'is down' : 'does not exist'}`
+      return this.#clock.mono() - ledAt < CONTROLLER_MS ? '' : NO_MAJORITY
+    }
+    await this.#until(() => this.leaderOf(region) >= 0 || findObstacle() !== '', Infinity)
+    const refusal = findObstacle() || (await this.#place(region, brokerIds))
+    if (refusal) throw new KvError('REGION_NOT_MOVED', refusal)
+    const isMoved = () => {
+      const obstacle = findObstacle()
+      if (obstacle)
+        throw new KvError(
+          'REGION_NOT_MOVED',
+          `${obstacle}; the move has begun, and goes on when it can, unless another one replaces it`,
+        )
+      const { topic, index } = this.#partitionOf(region)
+      return !topic?.partitions[index]?.wanted.length
+    }
+    await this.#until(isMoved, Infinity)
+  }
+
+  /** Serves `#place` on the controller. */
+  async servePlacement(body: Buffer): Promise<Buffer> {
+    const { admin, assignments, metadata, isController } = this.#cluster
+    if (!isController) throw new KafkaError('NOT_CONTROLLER')
+    const { region, brokerIds: nodes } = decodeStored(Placement, body)
+    const move = { topic: KV_REGIONS_TOPIC, partitionIndex: region - 1, nodes }
+    const hasLog = () => (metadata.findTopic(KV_REGIONS_TOPIC)?.partitions.length ?? 0) >= region
+    const [error] =
+      nodes.length > 0
+        ? await assignments.reassign([move], { allowsOtherFactor: true, isByPerson: true })
+        : [
+            await admin
+              .createPartitions(KV_REGIONS_TOPIC, region, null, false)
+              .catch(error => !hasLog() && error),
+          ]
+    return Buffer.from(error ? (error as Error).message : '')
+  }
+
+  async #place(region: number, brokerIds: readonly number[]): Promise<string> {
+    const body = encodeMessage(Placement, { region, brokerIds })
+    const ask = async () =>
+      (await this.#cluster.peers.callController(PeerMethod.PLACE_REGION, body, CONTROLLER_MS)).toString()
+    await this.#until(() => this.#cluster.controllerId >= 0, CONTROLLER_MS)
+    return ask().catch(() => 'the controller does not answer; try again')
+  }
+
+  async #until(isMet: () => boolean, timeoutMs: number): Promise<void> {
+    for (const end = this.#clock.mono() + timeoutMs; !isMet() && this.#clock.mono() < end; ) {
+      if (this.#signal.aborted) throw new KvError('STOPPED')
+      await pause(this.#clock, POLL_MS, 'kv-placement')
+    }
+  }
+
+  #partitionOf(region: number) {
+    const topic = this.#cluster.metadata.findTopic(region === ROOT ? KV_TOPIC : KV_REGIONS_TOPIC)
+    return { topic, index: Math.max(0, region - 1) }
+  }
+}

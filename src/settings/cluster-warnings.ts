@@ -1,0 +1,143 @@
+/** Finds settings with which a cluster would start, but not work as its operator expects. */
+import { GROUP_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_TOPIC } from '../protocol/internal/topic-names.ts'
+import type { SettingsReader } from './broker-settings.ts'
+import { isLoopback, type ListenerConfig } from './listeners.ts'
+import { areAllLocal, type QuorumConfig, quorumSettingOf } from './quorum.ts'
+
+/** The settings of a node, as `Config` has them. */
+interface NodeSettings extends SettingsReader {
+  readonly quorum: QuorumConfig | null
+  readonly listeners: readonly ListenerConfig[]
+  /** Returns the source of a value, or undefined if it is the default. */
+  origin(name: string): string | undefined
+}
+
+const BROKER_LISTENER = 'inter.broker.listener.name'
+const OPTIONAL_TLS = 'loggerhead.cluster.tls.optional'
+const SHARE_FACTOR = 'share.coordinator.state.topic.replication.factor'
+const INTERNAL_TOPICS = [
+  { setting: 'offsets.topic.replication.factor', topic: GROUP_TOPIC, stores: 'consumer groups' },
+  {
+    setting: 'transaction.state.log.replication.factor',
+    topic: TRANSACTION_TOPIC,
+    stores: 'transactional ids',
+  },
+  { setting: SHARE_FACTOR, topic: SHARE_STATE_TOPIC, stores: 'states of share groups' },
+] as const
+
+/** Returns what the broker should warn about when it starts. */
+export function clusterWarnings(settings: NodeSettings): string[] {
+  const { quorum } = settings
+  const ofLinks =
+    quorum === null ? [] : [...linkWarnings(settings, quorum), ...encryptionWarnings(settings, quorum)]
+  return [...ofLinks, ...replicationWarnings(settings), ...availabilityWarnings(settings)]
+}
+
+/**
+ * Returns a warning if the settings demand encryption between brokers, but only on the listener with which
+ * Apache Kafka replicates records. Our brokers replicate them on the controller listener.
+ */
+function encryptionWarnings(settings: NodeSettings, { listener }: QuorumConfig): string[] {
+  if (listener.protocol.endsWith('SSL') || isLoopback(listener.host)) return []
+  const name = settings.value(BROKER_LISTENER)
+  const setting = name === null ? 'security.inter.broker.protocol' : BROKER_LISTENER
+  const protocol =
+    name === null
+      ? settings.text(setting)
+      : settings.listeners.find(one => one.name === name.toUpperCase())?.protocol
+  if (!protocol?.endsWith('SSL')) return []
+  const encrypted = listener.protocol.replace('PLAINTEXT', 'SSL')
+  return [
+    `${shown(settings, setting)} demands encryption, but the brokers send each other all records on the listener ${listener.name}, which has none: set ${listener.name}:${encrypted} in listener.security.protocol.map, as docs/guides/cluster.md shows`,
+  ]
+}
+
+/** Returns a warning if this node will refuse the other nodes, or will accept them without TLS. */
+function linkWarnings(settings: NodeSettings, quorum: QuorumConfig): string[] {
+  if (quorum.listener.protocol.endsWith('SSL')) {
+    if (!settings.value(OPTIONAL_TLS)) return []
+    const remedy = 'remove it when all nodes have TLS'
+    return [`${shown(settings, OPTIONAL_TLS)} accepts other nodes without TLS: ${remedy}`]
+  }
+  if (quorum.secret !== null) return []
+  const remedy = 'set loggerhead.cluster.secret (LOGGERHEAD_CLUSTER_SECRET) to the same text on every node'
+  if (areAllLocal(quorum)) {
+    if (settings.value('authorizer.class.name') === '') return []
+    return [`every process on this machine can join the cluster, and so get around the ACLs: ${remedy}`]
+  }
+  const setting = quorumSettingOf({ voters: settings.value('controller.quorum.voters') })
+  return [
+    `${setting}${sourceOf(settings, setting)} names nodes on other machines, but without a secret this node accepts only nodes on its own machine: ${remedy}`,
+  ]
+}
+
+/**
+ * Returns a warning for each replication factor that is larger than the number of brokers. Without the
+ * warning, operators would only learn from their clients that topics cannot be created.
+ */
+function replicationWarnings(settings: NodeSettings): string[] {
+  const refused = {
+    'offsets.topic.replication.factor': 'consumer groups are refused until __consumer_offsets can be created',
+    'transaction.state.log.replication.factor':
+      'transactions are refused until __transaction_state can be created',
+    [SHARE_FACTOR]: 'share groups get no partitions until __share_group_state can be created',
+    'default.replication.factor': 'topics that name no replication factor are refused',
+  } as const
+  const count = brokerCountOf(settings)
+  if (count === undefined) return []
+  const brokers = count === 1 ? 'this one' : `the ${count} of this cluster`
+  const names = Object.keys(refused) as (keyof typeof refused)[]
+  return names
+    .filter(name => settings.value(name) > count)
+    .map(
+      name =>
+        `${shown(settings, name)} needs more brokers than ${brokers}: ${refused[name]}; set it to ${count}`,
+    )
+}
+
+/**
+ * Returns a warning for each replication factor with which the cluster survives less than it seems to. A
+ * partition needs a majority of its replicas, so two replicas survive no failure at all.
+ */
+function availabilityWarnings(settings: NodeSettings): string[] {
+  const count = brokerCountOf(settings) ?? settings.quorum!.servers.length
+  if (count === 1 || !settings.value('process.roles').includes('broker')) return []
+  // The metadata has two replicas then, so no factor helps.
+  if (brokerCountOf(settings) === 2) {
+    const setting = quorumSettingOf({ voters: settings.value('controller.quorum.voters') })
+    return [
+      `${setting}${sourceOf(settings, setting)} has two nodes, and the cluster needs both, so it is less available than a single broker: add a third node`,
+    ]
+  }
+  const needsBoth = 'a partition with two replicas needs both, so it is less available than with one'
+  const warnings = INTERNAL_TOPICS.flatMap(({ setting, topic, stores }) => {
+    const factor = settings.value(setting)
+    // Unless it is set, the factor of the share states follows that of the offsets.
+    if (factor > 2 || (setting === SHARE_FACTOR && settings.origin(setting) === undefined)) return []
+    const risk = factor === 2 ? needsBoth : `a lost disk takes some ${stores} with it`
+    const remedy = `loggerhead cluster balance --replicas 3 --topic ${topic}`
+    return `${shown(settings, setting)}: ${risk}; set it to 3, and if ${topic} exists already, run \`${remedy}\``
+  })
+  if (settings.value('default.replication.factor') !== 2) return warnings
+  const remedy = 'set it to 3; `loggerhead cluster health` names the topics that have two already'
+  return [...warnings, `${shown(settings, 'default.replication.factor')}: ${needsBoth}; ${remedy}`]
+}
+
+/** Returns with how many brokers the cluster begins. Undefined if the settings of this node do not say it. */
+function brokerCountOf(settings: NodeSettings): number | undefined {
+  const { quorum } = settings
+  if (!quorum) return 1
+  const listsBrokers =
+    quorum.mayFound && quorum.servers.length > 1 && settings.value('process.roles').includes('broker')
+  return listsBrokers ? quorum.servers.length : undefined
+}
+
+function shown(settings: NodeSettings, name: string): string {
+  return `${name}=${settings.text(name)}${sourceOf(settings, name)}`
+}
+
+/** Returns the source of a value in brackets, or an empty text for a default. */
+function sourceOf(settings: NodeSettings, name: string): string {
+  const origin = settings.origin(name)
+  return origin === undefined ? '' : ` (${origin})`
+}

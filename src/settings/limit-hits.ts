@@ -1,0 +1,108 @@
+/**
+ * Counts how often each limit was reached, by the name of its setting. docs/reference/limits.md describes
+ * what happens if a limit is reached.
+ *
+ * Some limits have a counter of their own in the code that enforces them, and this file only reads that
+ * counter. Hits of all other limits are counted here. Every limit is reported from the start, even with a
+ * count of zero, so that an alert always finds its series.
+ */
+import { LimitError } from '../protocol/errors.ts'
+import { FrameError } from '../protocol/frame.ts'
+import { DecodeError } from '../protocol/reader.ts'
+import type { EffectiveName } from './broker-settings.ts'
+
+export const LIMITS = [
+  'connections.max.idle.ms',
+  'group.consumer.max.size',
+  'group.max.size',
+  'group.share.max.share.sessions',
+  'group.share.max.size',
+  'group.streams.max.size',
+  'max.connection.creation.rate',
+  'max.connections',
+  'max.connections.per.ip',
+  'max.decompressed.message.bytes',
+  'max.incremental.fetch.session.cache.slots',
+  'message.max.bytes',
+  'sasl.server.max.receive.size',
+  'socket.request.max.bytes',
+  'telemetry.max.bytes',
+  'loggerhead.connection.request.bytes',
+  'loggerhead.connection.requests.max',
+  'loggerhead.connection.response.bytes',
+  'loggerhead.decompressed.batch.bytes',
+  'loggerhead.decompressed.batch.ratio',
+  'loggerhead.disk.reserve.bytes',
+  'loggerhead.groups.max',
+  'loggerhead.groups.memory.bytes',
+  'loggerhead.kv.leases.max',
+  'loggerhead.kv.quota.bytes',
+  'loggerhead.kv.request.max.bytes',
+  'loggerhead.kv.requests.max',
+  'loggerhead.kv.requests.memory.bytes',
+  'loggerhead.kv.stream.watchers.max',
+  'loggerhead.kv.transactions.max',
+  'loggerhead.kv.txn.operations.max',
+  'loggerhead.kv.watch.memory.bytes',
+  'loggerhead.kv.watchers.max',
+  'loggerhead.login.ms',
+  'loggerhead.logins.per.ip',
+  'loggerhead.open.files.max',
+  'loggerhead.open.files.reserve',
+  'loggerhead.partitions.max',
+  'loggerhead.producers.max',
+  'loggerhead.request.block.ms',
+  'loggerhead.request.elements.max',
+  'loggerhead.request.heap.ratio',
+  'loggerhead.request.memory.bytes',
+  'loggerhead.request.partitions.max',
+  'loggerhead.request.receive.ms',
+  'loggerhead.response.memory.bytes',
+  'loggerhead.response.stalled.ms',
+  'loggerhead.share.partitions.max',
+  'loggerhead.share.records.max',
+  'loggerhead.telemetry.decompressed.bytes',
+  'loggerhead.telemetry.series.max',
+  'loggerhead.topics.max',
+  'loggerhead.transaction.partitions.max',
+] as const satisfies readonly EffectiveName[]
+
+export type Limit = (typeof LIMITS)[number]
+
+/** Counts how often each limit was reached. */
+export class LimitHits {
+  readonly #counts: Map<string, number>
+  readonly #readers = new Map<Limit, () => number>()
+
+  /** `more` has the limits of services. */
+  constructor(more: readonly string[] = []) {
+    this.#counts = new Map([...LIMITS, ...more].map(limit => [limit, 0]))
+  }
+
+  note<OfService extends string = never>(limit: Limit | NoInfer<OfService>): void {
+    this.#add(limit)
+  }
+
+  /** Adds one to the count of the limit that caused an error. Does nothing if the error has another cause. */
+  noteError(error: unknown): void {
+    const isOurs = error instanceof LimitError || error instanceof DecodeError || error instanceof FrameError
+    if (isOurs) this.#add(error.limit)
+  }
+
+  /**
+   * Registers a function that returns how often a limit was reached. Used for limits that other code counts.
+   */
+  readFrom(limit: Limit, read: () => number): void {
+    this.#readers.set(limit, read)
+  }
+
+  *[Symbol.iterator](): IterableIterator<[limit: string, times: number]> {
+    for (const [limit, times] of this.#counts) {
+      yield [limit, times + (this.#readers.get(limit as Limit)?.() ?? 0)]
+    }
+  }
+
+  #add(limit: string | undefined): void {
+    if (limit !== undefined) this.#counts.set(limit, (this.#counts.get(limit) ?? 0) + 1)
+  }
+}

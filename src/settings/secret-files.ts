@@ -1,0 +1,218 @@
+/**
+ * Adds the settings for TLS and logins that Kafka's start scripts and container images take from files:
+ *
+ * - The images of Apache and Confluent have stores and passwords in `/etc/kafka/secrets`. Variables such as
+ *   KAFKA_SSL_KEYSTORE_FILENAME and KAFKA_SSL_KEYSTORE_CREDENTIALS name the files.
+ * - Bitnami's image has stores under fixed names, and variables of its own for passwords and users.
+ * - KAFKA_OPTS names a JAAS file with users.
+ *
+ * A file is read only if a listener needs it. A setting that is given directly takes precedence.
+ *
+ * Loggerhead's own secrets have variables that end in _FILE. Only an option takes precedence over them.
+ */
+import { type Disk, hasCode, readWhole } from '../base/disk.ts'
+import { JaasError, parseJaasFile } from './jaas-file.ts'
+import { namesFor } from './listener-settings.ts'
+import { type Config, ConfigError, type ConfigSources, type Flag, loadConfig } from './load.ts'
+
+const SECRETS = '/etc/kafka/secrets'
+/** The variables of Apache and Confluent whose value is the name of a store in `SECRETS`. */
+const STORE_FILES = {
+  KAFKA_SSL_KEYSTORE_FILENAME: 'ssl.keystore.location',
+  KAFKA_SSL_TRUSTSTORE_FILENAME: 'ssl.truststore.location',
+}
+/** Their variables whose value is the name of a file with a password. */
+const PASSWORD_FILES = {
+  KAFKA_SSL_KEYSTORE_CREDENTIALS: 'ssl.keystore.password',
+  KAFKA_SSL_KEY_CREDENTIALS: 'ssl.key.password',
+  KAFKA_SSL_TRUSTSTORE_CREDENTIALS: 'ssl.truststore.password',
+}
+/** The folders in which Bitnami's image looks for files. The first takes precedence. */
+const BITNAMI_FOLDERS = ['/bitnami/kafka/config', '/opt/bitnami/kafka/config']
+const BITNAMI = "default of Bitnami's image"
+const OWN_SECRETS = {
+  LOGGERHEAD_CLUSTER_SECRET_FILE: 'loggerhead.cluster.secret',
+  LOGGERHEAD_CERTIFICATES_PASSPHRASE_FILE: 'loggerhead.certificates.passphrase',
+  LOGGERHEAD_CERTIFICATES_PASSPHRASE_OLD_FILE: 'loggerhead.certificates.passphrase.old',
+}
+const JAAS_PROPERTY = 'java.security.auth.login.config'
+
+/** Like `loadConfig`, but also reads the files. Throws a `ConfigError` if one of them cannot be used. */
+export async function loadConfigWithSecrets(given: ConfigSources, disk: Disk): Promise<Config> {
+  // The settings may be invalid without these secrets, so they come first.
+  const own: Flag[] = []
+  for (const [flag, name] of Object.entries(OWN_SECRETS))
+    if (given.env?.[flag]) own.push({ name, text: await readSecret(disk, given.env[flag], flag), flag })
+  const sources = { ...given, flags: [...own, ...(given.flags ?? [])] }
+  const config = loadConfig(sources)
+  const protocols = [...config.listeners, config.quorum?.listener].map(listener => listener?.protocol ?? '')
+  const secrets = new SecretFiles(config, sources.env ?? {}, disk)
+  if (protocols.some(protocol => protocol.endsWith('SSL'))) {
+    await secrets.addApacheTls()
+    await secrets.addBitnamiTls()
+  }
+  if (protocols.some(protocol => protocol.startsWith('SASL'))) {
+    await secrets.addBitnamiUsers()
+    await secrets.addJaasUsers()
+  }
+  const { found } = secrets
+  return found.size === 0 ? config : loadConfig({ ...sources, flags: [...found.values(), ...sources.flags] })
+}
+
+class SecretFiles {
+  readonly found = new Map<string, Flag>()
+  readonly #config: Config
+  readonly #env: NodeJS.ProcessEnv
+  readonly #disk: Disk
+
+  constructor(config: Config, env: NodeJS.ProcessEnv, disk: Disk) {
+    this.#config = config
+    this.#env = env
+    this.#disk = disk
+  }
+
+  async addApacheTls(): Promise<void> {
+    for (const [variable, name] of Object.entries(STORE_FILES)) {
+      const file = this.#env[variable]
+      if (file) this.#add(name, `${SECRETS}/${file}`, variable)
+    }
+    for (const [variable, name] of Object.entries(PASSWORD_FILES)) {
+      const file = this.#env[variable]
+      if (file && !this.#has(name))
+        this.#add(name, await readSecret(this.#disk, `${SECRETS}/${file}`, variable), variable)
+    }
+  }
+
+  async addBitnamiTls(): Promise<void> {
+    const env = this.#env
+    for (const [variable, text] of Object.entries(env)) {
+      const [isMeant, listener] = /^KAFKA_TLS_(?:(.+)_)?CLIENT_AUTH$/.exec(variable) ?? []
+      if (isMeant)
+        this.#add(listener ? namesFor(listener, 'ssl.client.auth')[0]! : 'ssl.client.auth', text, variable)
+    }
+    const isPem = env.KAFKA_TLS_TYPE?.toUpperCase() === 'PEM'
+    const ending = isPem ? 'pem' : 'jks'
+    const store = await this.#findBitnamiFile(`certs/kafka.keystore.${ending}`)
+    const password = await this.#bitnamiValue('KAFKA_CERTIFICATE_PASSWORD')
+    if (!store && !password && !env.KAFKA_TLS_TYPE) return
+
+    // Users of this image rely on its default, which is stricter than Kafka's.
+    this.#add('ssl.client.auth', 'required', BITNAMI)
+    for (const name of Object.values(PASSWORD_FILES)) this.#add(name, password, 'KAFKA_CERTIFICATE_PASSWORD')
+    this.#add('ssl.truststore.location', env.KAFKA_TLS_TRUSTSTORE_FILE, 'KAFKA_TLS_TRUSTSTORE_FILE')
+    this.#add(
+      'ssl.truststore.location',
+      await this.#findBitnamiFile(`certs/kafka.truststore.${ending}`),
+      BITNAMI,
+    )
+    if (!store || this.#has('ssl.keystore.location') || this.#has('ssl.keystore.key')) return
+    if (!isPem) return this.#add('ssl.keystore.location', store, BITNAMI)
+    this.#add('ssl.keystore.certificate.chain', await readSecret(this.#disk, store, BITNAMI), BITNAMI)
+    this.#add(
+      'ssl.keystore.key',
+      await readSecret(this.#disk, store.replace(/pem$/, 'key'), BITNAMI),
+      BITNAMI,
+    )
+  }
+
+  /** Bitnami's image also has a user with a published password by default. This one does not. */
+  async addBitnamiUsers(): Promise<void> {
+    const listOf = async (variable: string) => (await this.#bitnamiValue(variable))?.match(/[^\s,;]+/g) ?? []
+    const [users, passwords] = [await listOf('KAFKA_CLIENT_USERS'), await listOf('KAFKA_CLIENT_PASSWORDS')]
+    if (users.length !== passwords.length) {
+      const counts = `KAFKA_CLIENT_USERS has ${users.length} entries, and KAFKA_CLIENT_PASSWORDS has ${passwords.length}`
+      throw new ConfigError([`${counts}: give each user one password`])
+    }
+    if (users.length === 0) return
+    this.#add(
+      'loggerhead.users',
+      users.map((user, i) => `${user}:${passwords[i]}`).join(),
+      'KAFKA_CLIENT_USERS',
+    )
+    this.#add('sasl.enabled.mechanisms', 'PLAIN,SCRAM-SHA-256,SCRAM-SHA-512', BITNAMI)
+  }
+
+  /** Adds for each listener the users of the section `NAME.KafkaServer`, or else of `KafkaServer`. */
+  async addJaasUsers(): Promise<void> {
+    const config = this.#config
+    const isPlainAdded = this.found.has('sasl.enabled.mechanisms')
+    const listeners = config.listeners.filter(
+      ({ name, protocol }) =>
+        protocol.startsWith('SASL') &&
+        (isPlainAdded || config.valueFor(name, 'sasl.enabled.mechanisms').includes('PLAIN')) &&
+        !config.hasOwn(name, 'sasl.jaas.config') &&
+        !config.isGiven(jaasSettingOf(name)),
+    )
+    if (listeners.length === 0) return
+    const properties = systemPropertiesOf(this.#env.KAFKA_OPTS ?? '')
+    // Java also takes a URL, and a second equals sign that means "only this file".
+    const named = properties.get(JAAS_PROPERTY)?.replace(/^=?(?:file:(?:\/\/)?)?/, '')
+    const path = named ?? (await this.#findBitnamiFile('kafka_jaas.conf'))
+    if (path === undefined) return
+    const origin = named === undefined ? BITNAMI : 'KAFKA_OPTS'
+    try {
+      const sections = parseJaasFile(await readSecret(this.#disk, path, origin), properties)
+      for (const { name } of listeners) {
+        const own = `${name.toLowerCase()}.KafkaServer`
+        const users = sections.get(sections.has(own) ? own : 'KafkaServer')
+        if (users) this.#add(jaasSettingOf(name), jaasConfigOf(users), path)
+      }
+    } catch (error) {
+      if (error instanceof JaasError) throw new ConfigError([`${path} (${origin}), ${error.message}`])
+      throw error
+    }
+  }
+
+  #has(name: string): boolean {
+    return this.#config.isGiven(name) || this.found.has(name)
+  }
+
+  #add(name: string, text: string | undefined, origin: string): void {
+    if (text && !this.#has(name)) this.found.set(name, { name, text, flag: origin })
+  }
+
+  /** Returns the value of a variable, or the content of the file that the same name with `_FILE` names. */
+  async #bitnamiValue(variable: string): Promise<string | undefined> {
+    const path = this.#env[`${variable}_FILE`]
+    return path ? readSecret(this.#disk, path, `${variable}_FILE`) : this.#env[variable]
+  }
+
+  /** Only a container has these folders for this broker. On a machine, they belong to another program. */
+  async #findBitnamiFile(name: string): Promise<string | undefined> {
+    if (!this.#config.value('loggerhead.container')) return undefined
+    for (const path of BITNAMI_FOLDERS.map(folder => `${folder}/${name}`)) {
+      // A file that cannot be read counts as found, so that the start reports it.
+      const exists = await readWhole(this.#disk, path).then(Boolean, error => !hasCode(error, 'ENOENT'))
+      if (exists) return path
+    }
+    return undefined
+  }
+}
+
+/** Returns the text in a file without the line ends at its end, as a shell does. */
+async function readSecret(disk: Disk, path: string, origin: string): Promise<string> {
+  try {
+    return String(await readWhole(disk, path)).replace(/[\r\n]+$/, '')
+  } catch (error) {
+    const remedy = hasCode(error, 'ENOENT') ? 'put the file there' : 'let the user of the broker read it'
+    const { code } = error as NodeJS.ErrnoException
+    throw new ConfigError([`${path} (${origin}) cannot be read (${code}): ${remedy}`])
+  }
+}
+
+/** Returns the options `-Dname=value` of Java. */
+function systemPropertiesOf(options: string): Map<string, string> {
+  const pairs = options.matchAll(/(?:^|\s)["']?-D([^\s=]+)=["']?(\S*?)["']?(?=\s|$)/g)
+  return new Map(Array.from(pairs, ([, name = '', value = '']) => [name, value]))
+}
+
+function jaasSettingOf(listener: string): string {
+  return namesFor(listener, 'sasl.jaas.config', 'PLAIN')[0]!
+}
+
+function jaasConfigOf(users: ReadonlyMap<string, string>): string {
+  const options = [...users].map(
+    ([user, password]) => ` user_${user}="${password.replaceAll(/["\\]/g, '\\$&')}"`,
+  )
+  return `PlainLoginModule required${options.join('')};`
+}

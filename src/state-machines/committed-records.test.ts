@@ -1,0 +1,23 @@
+import { expect, test } from 'vitest'
+import { append, openOneLog, rollWith } from '../../test/support/one-log.ts'
+import { serve } from '../../test/support/one-partition.ts'
+import { isEnd } from '../protocol/logged-entry.ts'
+import { readCommitted } from './committed-records.ts'
+
+test('a reader goes on where the log begins now if it begins again meanwhile', async () => {
+  const one = await openOneLog()
+  await append(one, [{ key: 'old', value: '' }])
+  await rollWith(one, { key: 'later', value: '' })
+  await one.log.sync()
+  const partition = await serve(one)
+  const wait = async () => {
+    await one.log.restartAt({ offset: 10, epochBefore: 0, producers: [] })
+    await append(one, [{ key: 'new', value: '' }])
+  }
+  one.disk.fail({ on: 'read', wait })
+  const parts = await Array.fromAsync(readCommitted(partition, 0), ({ start, end, entries }) => {
+    return { start, end, keys: entries.map(entry => (isEnd(entry) ? 'end' : String(entry.key))) }
+  })
+  expect(parts).toEqual([{ start: 10, end: 11, keys: ['new'] }])
+  await one.close()
+})

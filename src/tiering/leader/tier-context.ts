@@ -1,0 +1,49 @@
+/** The parts and the settings that all work on the bucket shares. */
+import type { Clock, TurnBudget } from '../../base/clock.ts'
+import type { Logger } from '../../base/logger.ts'
+import type { ObjectStore } from '../../base/objects/object-store.ts'
+import type { Random } from '../../base/random.ts'
+import type { RetentionClock } from '../../base/retention-clock.ts'
+import type { Metadata } from '../../cluster/metadata/metadata.ts'
+import type { GapRecorder } from '../../cluster/partitions/gap-recorder.ts'
+import type { Partition } from '../../cluster/partitions/partition.ts'
+import type { TierRecords } from '../../cluster/partitions/tier-records.ts'
+import type { UploadQuota } from './upload-quota.ts'
+
+/** The broker's settings for tiering. Times are in milliseconds. */
+export interface TieringSettings {
+  /** Time between two looks at each partition. */
+  readonly taskIntervalMs: number
+  /** Longest time for which a record waits until its piece is full. */
+  readonly uploadIntervalMs: number
+  readonly pieceBytes: number
+  /** Time for which an object stays after it is no longer needed, so that its deletion can be undone. */
+  readonly deleteDelayMs: number
+  readonly isCleanerEnabled: boolean
+  /** Returns the memory that the keys of a cleaning may take. */
+  readonly keyBytesMax: () => number
+}
+
+/** The members of `Cluster` that tiering uses. */
+export interface TieredCluster {
+  readonly clusterId: string
+  readonly isController: boolean
+  readonly metadata: Metadata
+  readonly partitions: Iterable<Partition>
+  readonly tierRecords: TierRecords
+  readonly gapRecorder: GapRecorder
+}
+
+export interface TierContext {
+  readonly cluster: TieredCluster
+  readonly store: ObjectStore
+  readonly quota: UploadQuota
+  /** Opens the store from which a topic is mounted. */
+  readonly openSource: (url: string) => ObjectStore
+  readonly settings: TieringSettings
+  readonly clock: Clock
+  readonly time: RetentionClock
+  readonly turns: TurnBudget
+  readonly random: Random
+  readonly logger: Logger
+}

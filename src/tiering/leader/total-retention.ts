@@ -1,0 +1,66 @@
+/**
+ * Decides where a tiered partition begins, by `retention.ms` and `retention.bytes`.
+ *
+ *     │ piece │ piece │ piece │ rest of a segment │ segment │ active segment │
+ *                         record.endOffset
+ *
+ * Each offset counts once: in the accepted pieces, or else on the disk. A failed upload counts nowhere.
+ * Retention needs no store, so an outage does not keep expired records on the disk.
+ */
+import type { AgeOf } from '../../base/retention-clock.ts'
+import type { TierRecord } from '../../cluster/metadata/tier-table.ts'
+import type { PartitionLog } from '../../storage/log/partition-log.ts'
+import type { Span } from '../format/manifest.ts'
+import { bytesFrom } from '../format/upload.ts'
+
+/** A part of the partition that expires as a whole. */
+export type Expirable = Pick<Span, 'endOffset' | 'bytes' | 'retainedFromMs'>
+
+/**
+ * Returns the new start, which may be the present one. `remote` divides the record's part of the partition.
+ * If it is coarse, the result is lower than it could be, and never higher.
+ */
+export async function findStart(
+  log: PartitionLog,
+  record: TierRecord,
+  remote: readonly Expirable[],
+  ageOf: AgeOf,
+): Promise<number> {
+  const { isDeleted, retentionMs, retentionBytes } = log.settings
+  let { startOffset } = record
+  if (!isDeleted) return startOffset
+  const localFrom = Math.max(startOffset, record.endOffset)
+  const isBounded = retentionBytes >= 0 && Number.isFinite(retentionBytes)
+  const { endOffset } = log
+  const localBytes = isBounded ? await bytesFrom(log, localFrom) : 0
+  let surplus = isBounded ? record.bytes + localBytes - retentionBytes : Number.NEGATIVE_INFINITY
+  const expires = ({ endOffset, bytes, retainedFromMs }: Expirable) => {
+    const isOld = retentionMs >= 0 && ageOf(retainedFromMs) > retentionMs
+    if (endOffset > startOffset && surplus < bytes && !isOld) return false
+    surplus -= bytes
+    startOffset = Math.max(startOffset, endOffset)
+    return true
+  }
+  if (!remote.every(expires)) return startOffset
+  for await (const part of localParts(log, localFrom, localBytes, endOffset)) if (!expires(part)) break
+  return startOffset
+}
+
+/** Yields the committed segments that end after `offset`. Together with the later ones, they have `bytes`. */
+async function* localParts(
+  log: PartitionLog,
+  offset: number,
+  bytes: number,
+  logEnd: number,
+): AsyncGenerator<Expirable> {
+  const parts = log.segments
+    .map(segment => ({ segment, endOffset: segment.endOffset ?? log.endOffset, bytes: segment.sizeBytes }))
+    .filter(({ segment, endOffset }) => endOffset > Math.max(offset, segment.baseOffset))
+  for (const [i, { segment, ...part }] of parts.entries()) {
+    // Only the bytes of the first segment from `offset` on count.
+    if (i === 0) part.bytes = parts.slice(1).reduce((left, later) => left - later.bytes, bytes)
+    const { timestamp } = await segment.largestTimestamp()
+    if (part.endOffset > Math.min(logEnd, log.committedEnd)) return
+    yield { ...part, retainedFromMs: timestamp >= 0 ? timestamp : Number.POSITIVE_INFINITY }
+  }
+}
