@@ -2,10 +2,10 @@ import { readFileSync } from 'node:fs'
 import { availableParallelism, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { defineConfig } from 'vitest/config'
-import { commit } from './test/support/commit.ts'
-import { byEffort } from './test/support/effort.ts'
-import { slowFilesLeftOut } from './test/support/rotation.ts'
-import { listFiles, root } from './test/support/source-files.ts'
+import { commit } from './test/support/harness/commit.ts'
+import { byEffort } from './test/support/harness/effort.ts'
+import { slowFilesLeftOut } from './test/support/harness/rotation.ts'
+import { listFiles, root } from './test/support/harness/source-files.ts'
 
 const files = [...listFiles('src'), ...listFiles('test')].filter(path => path.endsWith('.test.ts'))
 const having = (pattern: RegExp) => files.filter(path => pattern.test(readFileSync(join(root, path), 'utf8')))
@@ -44,7 +44,7 @@ const chosen = (tiers[tier] ?? files).filter(path => !leftOut.includes(path))
 export default defineConfig({
   test: {
     tags: [{ name: 'system', description: 'starts programs, or takes more than a second' }],
-    setupFiles: ['test/support/vitest-setup.ts'],
+    setupFiles: ['test/support/harness/vitest-setup.ts'],
     // The commands that tests start must not find the developer's profiles, which lead to real clusters.
     env: {
       LOGGERHEAD_COMMIT: commit,

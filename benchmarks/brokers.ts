@@ -14,7 +14,7 @@ import {
   runOrThrow,
   sleep,
   until,
-} from '../compat-tests/support/process.ts'
+} from '../test/support/harness/process.ts'
 import { commandIn, node } from './install.ts'
 import { ensureKafka, javaArguments } from './kafka-release.ts'
 import { load, type Shape, type Target } from './load.ts'
@@ -46,7 +46,7 @@ export interface Recipe {
   otherListener?: string
 }
 
-const certificates = fileURLToPath(new URL('../test/support/certificates', import.meta.url))
+const certificates = fileURLToPath(new URL('../test/support/fixtures/certificates', import.meta.url))
 const authority = join(certificates, 'authority.pem')
 
 /** Returns the settings that both kinds of brokers need to listen on a port. */

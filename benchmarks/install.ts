@@ -5,7 +5,7 @@
 import { cp, mkdir, rm, symlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { runOrThrow } from '../compat-tests/support/process.ts'
+import { runOrThrow } from '../test/support/harness/process.ts'
 
 export const repository = fileURLToPath(new URL('..', import.meta.url))
 export const node = join(repository, 'node_modules/.bin/node')

@@ -4,8 +4,8 @@
  * because their recordings depend on it.
  */
 import { join } from 'node:path'
-import { log4j } from '../compat-tests/support/kafka-jars.ts'
-import { ensureJars, type JarSet, jarFolder, jarPath } from '../compat-tests/support/maven-jars.ts'
+import { log4j } from '../test/support/harness/kafka-jars.ts'
+import { ensureJars, type JarSet, jarFolder, jarPath } from '../test/support/harness/maven-jars.ts'
 
 export const kafkaVersion = process.env.KAFKA_VERSION || '4.4.0'
 

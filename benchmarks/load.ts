@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { run, runOrThrow } from '../compat-tests/support/process.ts'
+import { run, runOrThrow } from '../test/support/harness/process.ts'
 
 const source = fileURLToPath(new URL('load', import.meta.url))
 export const generator = join(source, 'load')

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { availableParallelism, cpus, release, totalmem } from 'node:os'
-import { runOrThrow } from '../compat-tests/support/process.ts'
+import { runOrThrow } from '../test/support/harness/process.ts'
 import { node } from './install.ts'
 
 /** Returns lines of text about the machine. `others` names the software that Loggerhead is compared with. */

@@ -1,5 +1,5 @@
 /** The steps that the benchmarks of the services share. */
-import { sleep } from '../compat-tests/support/process.ts'
+import { sleep } from '../test/support/harness/process.ts'
 import type { Broker } from './brokers.ts'
 import type { Finding, Must } from './finding.ts'
 import { load, type Target } from './load.ts'

@@ -10,14 +10,14 @@ import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { currentBuild } from '../scripts/current-build.mjs'
 import { installLocked } from '../scripts/install-locked.mjs'
-import { printLeftOut, rotate } from '../test/support/rotation.ts'
+import { printLeftOut, rotate } from '../test/support/harness/rotation.ts'
 import {
   type FileResult,
   namesOf,
   printSlowestFiles,
   runNode,
   runVitest,
-} from '../test/support/vitest-run.ts'
+} from '../test/support/harness/vitest-run.ts'
 import {
   contradictions,
   readRecording,

@@ -9,10 +9,10 @@
  *
  * The last line of the output is `N passed, N failed`. Each run of Biome or the compiler counts as a test.
  */
-import { commit } from '../test/support/commit.ts'
-import { byEffort } from '../test/support/effort.ts'
-import { printLeftOut, slowFilesLeftOut } from '../test/support/rotation.ts'
-import { printSlowestFiles, runNode, runVitest } from '../test/support/vitest-run.ts'
+import { commit } from '../test/support/harness/commit.ts'
+import { byEffort } from '../test/support/harness/effort.ts'
+import { printLeftOut, slowFilesLeftOut } from '../test/support/harness/rotation.ts'
+import { printSlowestFiles, runNode, runVitest } from '../test/support/harness/vitest-run.ts'
 
 const [tier, ...filters] = process.argv.slice(2)
 const isSystem = tier === 'system'

@@ -10,7 +10,7 @@ import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import type { Browser } from 'playwright-core'
 import { launchChromium, openTab } from '../test/browser/browser.ts'
-import { root } from '../test/support/source-files.ts'
+import { root } from '../test/support/harness/source-files.ts'
 
 /** The shop needs this time to cause rebalances, segments and lag. */
 const WARM_UP_MS = 45_000

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { runCommand } from '../test/support/command-line.ts'
+import { runCommand } from '../test/support/clients/command-line.ts'
 import { createBroker } from './index.ts'
 import { type Job, openQueue, work } from './queue.ts'
 

@@ -1,6 +1,6 @@
 /** Measures what a load does to a broker: to its memory, its disk, its event loop and its Kafka producers. */
 import { readFileSync } from 'node:fs'
-import { run, sleep } from '../../compat-tests/support/process.ts'
+import { run, sleep } from '../../test/support/harness/process.ts'
 import { printFinding } from '../figure-text.ts'
 import type { Must } from '../finding.ts'
 import { load } from '../load.ts'

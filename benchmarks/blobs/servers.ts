@@ -4,7 +4,7 @@
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { freePort, type Launched, launch, runOrThrow } from '../../compat-tests/support/process.ts'
+import { freePort, type Launched, launch, runOrThrow } from '../../test/support/harness/process.ts'
 import { type Broker, prepareBroker, type Settings } from '../brokers.ts'
 
 export interface Place {

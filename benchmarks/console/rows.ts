@@ -1,7 +1,7 @@
 /** The rows of the benchmark of the console, with their goals. Each row has a broker of its own. */
 import { join } from 'node:path'
-import { runOrThrow, sleep } from '../../compat-tests/support/process.ts'
 import { weighAssets } from '../../test/browser/browser.ts'
+import { runOrThrow, sleep } from '../../test/support/harness/process.ts'
 import { prepareBroker } from '../brokers.ts'
 import type { Finding, Must } from '../finding.ts'
 import { packageIn } from '../install.ts'

@@ -1,6 +1,5 @@
 /** One broker with its console, the data for a row, and a browser. Disposing of it deletes all of them. */
 import type { Browser, Page } from 'playwright-core'
-import { freePort } from '../../compat-tests/support/process.ts'
 import { nodeWorld } from '../../src/base/node/node-world.ts'
 import { parseAddress } from '../../src/client/address.ts'
 import { commitOffsets } from '../../src/client/group-offsets.ts'
@@ -8,6 +7,7 @@ import { KafkaClient } from '../../src/client/kafka-client.ts'
 import { Producer } from '../../src/client/producer.ts'
 import { createTopics } from '../../src/client/topics.ts'
 import { launchChromium, openTab } from '../../test/browser/browser.ts'
+import { freePort } from '../../test/support/harness/process.ts'
 import { type Broker, prepareBroker } from '../brokers.ts'
 import { load } from '../load.ts'
 

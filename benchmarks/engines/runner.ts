@@ -6,7 +6,7 @@
 import { mkdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { runOrThrow } from '../../compat-tests/support/process.ts'
+import { runOrThrow } from '../../test/support/harness/process.ts'
 import { node } from '../install.ts'
 import { settleDisk } from '../machine.ts'
 import { type ColdLimits, measureLimits } from './cold-limits.ts'

@@ -1,18 +1,18 @@
 /**
  * Measures two figures for each sync policy of the write-ahead log: the appends per second, and the number of
  * acknowledged appends that a power failure loses. The power failure is simulated on a separate file system
- * (test/crash/volume.ts).
+ * (test/support/harness/volume.ts).
  */
 import { mkdir, readdir, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { runOrThrow, until } from '../../compat-tests/support/process.ts'
 import { NodeClock } from '../../src/base/node/node-clock.ts'
 import { NodeDisk } from '../../src/base/node/node-disk.ts'
 import type { SyncPolicy } from '../../src/storage/wal/sync-policy.ts'
 import { openWal } from '../../src/storage/wal/wal.ts'
-import { Volume } from '../../test/crash/volume.ts'
+import { runOrThrow, until } from '../../test/support/harness/process.ts'
+import { Volume } from '../../test/support/harness/volume.ts'
 import { figure, spread } from '../figure-text.ts'
 import { node } from '../install.ts'
 import { settleDisk } from '../machine.ts'

@@ -1,6 +1,6 @@
 /** Starts the servers that the rows of the event bus's benchmark compare. */
 import { join } from 'node:path'
-import { freePort, lastLines, launchLines } from '../../compat-tests/support/process.ts'
+import { freePort, lastLines, launchLines } from '../../test/support/harness/process.ts'
 import { type Broker, prepareBroker } from '../brokers.ts'
 import type { Finding } from '../finding.ts'
 import { node } from '../install.ts'

@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { sleep, until } from '../../compat-tests/support/process.ts'
+import { sleep, until } from '../../test/support/harness/process.ts'
 import type { Broker } from '../brokers.ts'
 import { load } from '../load.ts'
 import { atLeast, atMost, finding, inTurn, REST_MS } from '../rounds.ts'

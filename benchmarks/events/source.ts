@@ -1,8 +1,9 @@
 /** Writes numbered CloudEvents to a topic with Kafka's protocol, so that both sides get them the same way. */
-import { sleep } from '../../compat-tests/support/process.ts'
-import { produce } from '../../compat-tests/support/requests.ts'
-import { Connection } from '../../compat-tests/support/wire.ts'
+
 import { buildBatch } from '../../src/protocol/record.ts'
+import { produce } from '../../test/support/clients/requests.ts'
+import { Connection } from '../../test/support/clients/wire.ts'
+import { sleep } from '../../test/support/harness/process.ts'
 import type { Broker } from '../brokers.ts'
 
 /** A byte that each event has once, before its number, and that nothing else in a stream or a request has. */

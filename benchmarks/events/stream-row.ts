@@ -1,6 +1,6 @@
 /** The row in which many clients follow one topic with Server-Sent Events. */
 import { connect, type Socket } from 'node:net'
-import { freePort, sleep } from '../../compat-tests/support/process.ts'
+import { freePort, sleep } from '../../test/support/harness/process.ts'
 import type { Broker } from '../brokers.ts'
 import { load, type Target } from '../load.ts'
 import { atMost, finding } from '../rounds.ts'

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { unpack } from '../../compat-tests/exports/debian.ts'
-import { runOrThrow } from '../../compat-tests/support/process.ts'
+import { runOrThrow } from '../../test/support/harness/process.ts'
 import { type Bench, type Goal, type Options, type Sides, usageOf } from '../blobs/bench.ts'
 import { MissingTool, type Ours, type Server } from '../blobs/servers.ts'
 import { atLeast } from '../rounds.ts'

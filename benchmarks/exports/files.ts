@@ -7,7 +7,7 @@
 import { globSync } from 'node:fs'
 import { join } from 'node:path'
 import { startGanesha } from '../../compat-tests/exports/ganesha.ts'
-import { runOrThrow } from '../../compat-tests/support/process.ts'
+import { runOrThrow } from '../../test/support/harness/process.ts'
 import { Bench } from '../blobs/bench.ts'
 import { runGroup } from '../blobs/command.ts'
 import { MissingTool, type Place, prepareOurs, type Server } from '../blobs/servers.ts'

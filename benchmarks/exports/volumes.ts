@@ -6,7 +6,7 @@
  */
 import { globSync } from 'node:fs'
 import { join } from 'node:path'
-import { run, runOrThrow, until } from '../../compat-tests/support/process.ts'
+import { run, runOrThrow, until } from '../../test/support/harness/process.ts'
 import { Bench } from '../blobs/bench.ts'
 import { runGroup } from '../blobs/command.ts'
 import {

@@ -5,7 +5,7 @@
 import { mkdir, rm } from 'node:fs/promises'
 import { connect } from 'node:net'
 import { join } from 'node:path'
-import { freePort, type Launched, lastLines, launch, until } from '../../compat-tests/support/process.ts'
+import { freePort, type Launched, lastLines, launch, until } from '../../test/support/harness/process.ts'
 import type { Broker } from '../brokers.ts'
 import { node } from '../install.ts'
 import { flagsOf, generator, type Shape } from '../load.ts'

@@ -1,10 +1,11 @@
 /** Connects the project's own client to brokers, for rows that must follow leaders and coordinators. */
-import { isServing } from '../../compat-tests/support/broker.ts'
-import { until } from '../../compat-tests/support/process.ts'
+
 import { NodeClock } from '../../src/base/node/node-clock.ts'
 import { NodeNetwork } from '../../src/base/node/node-network.ts'
 import { NodeRandom } from '../../src/base/node/node-random.ts'
 import { KafkaClient } from '../../src/client/kafka-client.ts'
+import { isServing } from '../../test/support/harness/broker.ts'
+import { until } from '../../test/support/harness/process.ts'
 import type { Broker, BrokerNode } from '../brokers.ts'
 
 const host = '127.0.0.1'

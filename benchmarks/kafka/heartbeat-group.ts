@@ -3,11 +3,12 @@
  * the Java client does: after the interval that the broker names, but not within 100 ms, and at once to
  * acknowledge an assignment. They read no records, so their partitions are free as soon as they are told.
  */
-import { sleep, until } from '../../compat-tests/support/process.ts'
+
 import { errorName } from '../../src/protocol/errors.ts'
 import { ConsumerGroupHeartbeat } from '../../src/protocol/messages/consumer-group-heartbeat.ts'
 import type { EncodableRequestOf } from '../../src/protocol/schema.ts'
-import { RawClient } from '../../test/support/raw-client.ts'
+import { RawClient } from '../../test/support/clients/raw-client.ts'
+import { sleep, until } from '../../test/support/harness/process.ts'
 import type { Broker } from '../brokers.ts'
 
 type Request = Partial<EncodableRequestOf<typeof ConsumerGroupHeartbeat>>

@@ -3,7 +3,7 @@
  * fetch as the Java client does, but open no batch and send no heartbeat, so that the broker has the larger
  * part of the work. An error or a second delivery makes the run void.
  */
-import { until } from '../../compat-tests/support/process.ts'
+
 import { errorName } from '../../src/protocol/errors.ts'
 import {
   AlterShareGroupOffsets,
@@ -12,7 +12,8 @@ import {
   ShareFetch,
 } from '../../src/protocol/messages/index.ts'
 import type { EncodableRequestOf } from '../../src/protocol/schema.ts'
-import { RawClient } from '../../test/support/raw-client.ts'
+import { RawClient } from '../../test/support/clients/raw-client.ts'
+import { until } from '../../test/support/harness/process.ts'
 import type { Broker } from '../brokers.ts'
 
 export interface Range {

@@ -2,13 +2,14 @@
  * Measures how long a group has no coordinator after the broker that coordinated it was killed. The new
  * coordinator has many committed offsets to take over.
  */
-import { sleep } from '../../compat-tests/support/process.ts'
+
 import { errorOf } from '../../src/client/error-response.ts'
 import { KafkaClient } from '../../src/client/kafka-client.ts'
 import { CreateTopics } from '../../src/protocol/messages/create-topics.ts'
 import { FindCoordinator } from '../../src/protocol/messages/find-coordinator.ts'
 import { OffsetCommit } from '../../src/protocol/messages/offset-commit.ts'
 import { OffsetFetch } from '../../src/protocol/messages/offset-fetch.ts'
+import { sleep } from '../../test/support/harness/process.ts'
 import type { Broker } from '../brokers.ts'
 import { addressesOf, connect, restart, world } from './client.ts'
 

@@ -7,7 +7,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { goProgram } from '../../compat-tests/support/go.ts'
-import { freePort, type Launched, lastLines, launch, run, until } from '../../compat-tests/support/process.ts'
+import { freePort, type Launched, lastLines, launch, run, until } from '../../test/support/harness/process.ts'
 import { commandIn, node } from '../install.ts'
 
 const etcdPrograms = fileURLToPath(new URL('../../compat-tests/etcd/go', import.meta.url))

@@ -9,7 +9,7 @@ import { pause } from '../../src/base/clock.ts'
 import { SeededRandom } from '../../src/base/random.ts'
 import { PutRequest } from '../../src/kv/messages.ts'
 import { encodeMessage } from '../../src/protocol/protobuf/protobuf-message.ts'
-import { SimulatedCluster } from '../../test/support/simulated-cluster.ts'
+import { SimulatedCluster } from '../../test/support/fixtures/simulated-cluster.ts'
 
 const clients = Number(process.argv[2] ?? 99)
 const puts = Number(process.argv[3] ?? 10_000)

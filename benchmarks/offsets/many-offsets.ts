@@ -2,7 +2,7 @@
 import { CreateTopics } from '../../src/protocol/messages/create-topics.ts'
 import { FindCoordinator } from '../../src/protocol/messages/find-coordinator.ts'
 import { OffsetCommit } from '../../src/protocol/messages/offset-commit.ts'
-import { RawClient } from '../../test/support/raw-client.ts'
+import { RawClient } from '../../test/support/clients/raw-client.ts'
 import { TOPIC } from './committer.ts'
 
 const AT_ONCE = 32

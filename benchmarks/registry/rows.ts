@@ -5,9 +5,9 @@
  */
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { sleep } from '../../compat-tests/support/process.ts'
-import { createTopic } from '../../compat-tests/support/requests.ts'
-import { Connection, recordBatch } from '../../compat-tests/support/wire.ts'
+import { createTopic } from '../../test/support/clients/requests.ts'
+import { Connection, recordBatch } from '../../test/support/clients/wire.ts'
+import { sleep } from '../../test/support/harness/process.ts'
 import { prepareBroker } from '../brokers.ts'
 import { type Finding, type Must, median } from '../finding.ts'
 import { type LoadReport, load } from '../load.ts'

@@ -1,7 +1,7 @@
 /** The registries that the benchmark compares: Loggerhead's, and a peer that the user provides. */
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { freePort, until } from '../../compat-tests/support/process.ts'
+import { freePort, until } from '../../test/support/harness/process.ts'
 import { BrokerNode, prepareBroker } from '../brokers.ts'
 import { type LoadReport, load, type Shape } from '../load.ts'
 import { warmUp } from '../rounds.ts'

@@ -1,5 +1,5 @@
 /** The rows that need no peer: a killed leader, memory, disk space, and the producers beside an upload. */
-import { sleep } from '../../compat-tests/support/process.ts'
+import { sleep } from '../../test/support/harness/process.ts'
 import {
   compareProducer,
   diskBytes,

@@ -1,5 +1,5 @@
 /** The rows that compare Loggerhead with other servers. */
-import { sleep } from '../../compat-tests/support/process.ts'
+import { sleep } from '../../test/support/harness/process.ts'
 import { usageOf } from '../blobs/bench.ts'
 import { figure } from '../figure-text.ts'
 import { atLeast, atMost, REST_MS } from '../rounds.ts'

@@ -5,9 +5,9 @@
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { goProgram } from '../../compat-tests/support/go.ts'
-import { freePort, run, until } from '../../compat-tests/support/process.ts'
 import { pythonWith } from '../../compat-tests/support/python-packages.ts'
-import { prepareSeaweed } from '../../test/support/seaweed.ts'
+import { freePort, run, until } from '../../test/support/harness/process.ts'
+import { prepareSeaweed } from '../../test/support/harness/seaweed.ts'
 import { type Server as AnyServer, type Place, peer, portsFor, prepareOurs } from '../blobs/servers.ts'
 import { requireProgram } from '../tiered/bench.ts'
 

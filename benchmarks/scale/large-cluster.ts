@@ -2,7 +2,7 @@
 import type { Cluster } from '../../src/cluster/cluster.ts'
 import type { PlaceableBroker } from '../../src/cluster/controller/placement.ts'
 import { type MetadataChange, newPartition } from '../../src/cluster/metadata/metadata-records.ts'
-import type { SimulatedCluster } from '../../test/support/simulated-cluster.ts'
+import type { SimulatedCluster } from '../../test/support/fixtures/simulated-cluster.ts'
 
 /** Settings with which nothing moves unless a scenario causes it. */
 export const QUIET = { 'loggerhead.balance': 'off' } as const

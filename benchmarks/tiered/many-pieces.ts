@@ -7,7 +7,6 @@
  */
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { sleep } from '../../compat-tests/support/process.ts'
 import { NodeClock } from '../../src/base/node/node-clock.ts'
 import { NodeDisk } from '../../src/base/node/node-disk.ts'
 import { NodeRandom } from '../../src/base/node/node-random.ts'
@@ -15,6 +14,7 @@ import { FolderObjectStore } from '../../src/base/objects/folder-object-store.ts
 import { Archive, ArchiveCache } from '../../src/tiering/format/archive.ts'
 import { Draft } from '../../src/tiering/format/draft.ts'
 import { TOPICS } from '../../src/tiering/format/names.ts'
+import { sleep } from '../../test/support/harness/process.ts'
 import type { Broker } from '../brokers.ts'
 import { figure } from '../figure-text.ts'
 import type { Finding } from '../finding.ts'

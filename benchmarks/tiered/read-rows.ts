@@ -4,8 +4,9 @@
  * No run finds them in a cache of the broker: that holds at most half of the topic, and each run reads
  * the whole topic in order. The files of the store may be in the page cache, for both sides alike.
  */
-import { runOrThrow, sleep, until } from '../../compat-tests/support/process.ts'
+
 import { Fetch } from '../../src/protocol/messages/fetch.ts'
+import { runOrThrow, sleep, until } from '../../test/support/harness/process.ts'
 import { type Broker, unsynced } from '../brokers.ts'
 import type { Finding } from '../finding.ts'
 import { settleDisk } from '../machine.ts'

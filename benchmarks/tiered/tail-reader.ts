@@ -2,10 +2,11 @@
  * Measures how long a record takes from its producer to a consumer that waits at the end of the log. The
  * producer sends at fixed times, and a latency begins when its record was due.
  */
-import { sleep } from '../../compat-tests/support/process.ts'
-import { recordBatch } from '../../compat-tests/support/wire.ts'
+
 import { Fetch } from '../../src/protocol/messages/fetch.ts'
 import { Produce } from '../../src/protocol/messages/produce.ts'
+import { recordBatch } from '../../test/support/clients/wire.ts'
+import { sleep } from '../../test/support/harness/process.ts'
 import { connectTo, LATEST, type Topic } from './topics.ts'
 
 const INTERVAL_MS = 2

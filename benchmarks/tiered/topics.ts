@@ -1,9 +1,10 @@
 /** Creates and fills the topics of the rows, and asks where their records are. The first node leads them. */
-import { until } from '../../compat-tests/support/process.ts'
+
 import { CreateTopics } from '../../src/protocol/messages/create-topics.ts'
 import { ListOffsets } from '../../src/protocol/messages/list-offsets.ts'
 import type { Api, Decoded, Encodable, Fields } from '../../src/protocol/schema.ts'
-import { RawClient } from '../../test/support/raw-client.ts'
+import { RawClient } from '../../test/support/clients/raw-client.ts'
+import { until } from '../../test/support/harness/process.ts'
 import type { Broker, Settings } from '../brokers.ts'
 import { load } from '../load.ts'
 

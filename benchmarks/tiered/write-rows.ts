@@ -1,9 +1,9 @@
 /** The rows that compare a tiered topic with one that is not: producing to it, and copying it to a broker. */
 import { readdir } from 'node:fs/promises'
-import { until } from '../../compat-tests/support/process.ts'
 import { AlterPartitionReassignments } from '../../src/protocol/messages/alter-partition-reassignments.ts'
 import { ListPartitionReassignments } from '../../src/protocol/messages/list-partition-reassignments.ts'
 import { Metadata } from '../../src/protocol/messages/metadata.ts'
+import { until } from '../../test/support/harness/process.ts'
 import type { Settings } from '../brokers.ts'
 import type { Finding } from '../finding.ts'
 import { load } from '../load.ts'

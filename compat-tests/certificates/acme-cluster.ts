@@ -12,9 +12,9 @@ import { connect, createServer, type Server } from 'node:net'
 import { connect as connectTls } from 'node:tls'
 import { onTestFinished } from 'vitest'
 import { DescribeQuorum } from '../../src/protocol/messages/describe-quorum.ts'
-import { type BrokerProcess, createBroker } from '../support/broker.ts'
+import { type BrokerProcess, createBroker } from '../../test/support/harness/broker.ts'
+import { freePort, lastLines, until } from '../../test/support/harness/process.ts'
 import { ask } from '../support/cluster.ts'
-import { freePort, lastLines, until } from '../support/process.ts'
 import { Pebble, type PebbleOptions } from './pebble.ts'
 
 type Settings = Record<string, string>

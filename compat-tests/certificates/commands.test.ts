@@ -1,6 +1,6 @@
 /** Tests `loggerhead certificate` and the metrics with certificates from Pebble. */
 import { expect, test } from 'vitest'
-import { runCommand } from '../../test/support/command-line.ts'
+import { runCommand } from '../../test/support/clients/command-line.ts'
 import { goMissing } from '../support/go.ts'
 import { AcmeCluster, NAMES } from './acme-cluster.ts'
 

@@ -17,8 +17,8 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { Authority } from '../../src/base/certificates/authority.ts'
 import { NodeRandom } from '../../src/base/node/node-random.ts'
+import { freePort, type Launched, launch, runOrThrow, until } from '../../test/support/harness/process.ts'
 import { goMissing, goProgram } from '../support/go.ts'
-import { freePort, type Launched, launch, runOrThrow, until } from '../support/process.ts'
 
 export interface PebbleOptions {
   /** The lifetimes of certificates in seconds, by profile. Pebble draws one if an order names none. */

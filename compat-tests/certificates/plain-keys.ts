@@ -4,8 +4,8 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { NodeRandom } from '../../src/base/node/node-random.ts'
 import { KeySealer } from '../../src/security/sealed-key.ts'
-import { brokerNode } from '../support/broker.ts'
-import { runOrThrow } from '../support/process.ts'
+import { brokerNode } from '../../test/support/harness/broker.ts'
+import { runOrThrow } from '../../test/support/harness/process.ts'
 import { type AcmeCluster, PASSPHRASE } from './acme-cluster.ts'
 
 /** Bytes by the place where they were found. */

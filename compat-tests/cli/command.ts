@@ -1,7 +1,7 @@
 /** Runs the `loggerhead` command in its own process against any broker, as a user does. */
 import { fileURLToPath } from 'node:url'
-import { brokerNode } from '../support/broker.ts'
-import { run } from '../support/process.ts'
+import { brokerNode } from '../../test/support/harness/broker.ts'
+import { run } from '../../test/support/harness/process.ts'
 
 const bin = fileURLToPath(new URL('../../bin/loggerhead.js', import.meta.url))
 

@@ -13,13 +13,13 @@ import { DescribeConfigs } from '../../src/protocol/messages/describe-configs.ts
 import { DescribeTopicPartitions } from '../../src/protocol/messages/describe-topic-partitions.ts'
 import { IncrementalAlterConfigs } from '../../src/protocol/messages/incremental-alter-configs.ts'
 import { ZERO_UUID } from '../../src/protocol/schema.ts'
+import type { Endpoint } from '../../test/support/harness/broker.ts'
+import { ensureKafkaJars, javaArguments } from '../../test/support/harness/kafka-jars.ts'
+import { runOrThrow, until } from '../../test/support/harness/process.ts'
 import { cliFor } from '../cli/command.ts'
 import { tool } from '../kafka-tools/tool.ts'
-import type { Endpoint } from '../support/broker.ts'
 import { ask, type Cluster, createTopic, partitionsOf, whenInSync } from '../support/cluster.ts'
 import { clusterSuite } from '../support/cluster-scenario.ts'
-import { ensureKafkaJars, javaArguments } from '../support/kafka-jars.ts'
-import { runOrThrow, until } from '../support/process.ts'
 
 /** The type of topics in requests about settings. */
 const TOPIC = 2

@@ -8,8 +8,15 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import kafkajs, { type Kafka } from 'kafkajs'
 import { expect, test } from 'vitest'
-import { brokerNode, isServing } from '../support/broker.ts'
-import { freePort, type Launched, lastLines, launch, runOrThrow, until } from '../support/process.ts'
+import { brokerNode, isServing } from '../../test/support/harness/broker.ts'
+import {
+  freePort,
+  type Launched,
+  lastLines,
+  launch,
+  runOrThrow,
+  until,
+} from '../../test/support/harness/process.ts'
 
 const program = fileURLToPath(new URL('../../bin/loggerhead.js', import.meta.url))
 const PRODUCERS = 4

@@ -18,9 +18,16 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
+import { brokerNode } from '../../test/support/harness/broker.ts'
+import {
+  freePorts,
+  type Launched,
+  launch,
+  run,
+  runOrThrow,
+  until,
+} from '../../test/support/harness/process.ts'
 import { kcatRead } from '../kcat/client.ts'
-import { brokerNode } from '../support/broker.ts'
-import { freePorts, type Launched, launch, run, runOrThrow, until } from '../support/process.ts'
 import { runTool } from '../support/tool-machine.ts'
 import { startKafkajs } from './producers.ts'
 

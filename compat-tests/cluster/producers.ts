@@ -7,8 +7,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import kafkajs, { type KafkaConfig } from 'kafkajs'
-import { ensureKafkaJars, toolArguments } from '../support/kafka-jars.ts'
-import { lastLines, launchLines } from '../support/process.ts'
+import { ensureKafkaJars, toolArguments } from '../../test/support/harness/kafka-jars.ts'
+import { lastLines, launchLines } from '../../test/support/harness/process.ts'
 
 /** The records of one client, and what became of them. */
 export interface Written {

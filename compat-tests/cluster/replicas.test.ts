@@ -11,11 +11,11 @@ import { Metadata } from '../../src/protocol/messages/metadata.ts'
 import { Produce } from '../../src/protocol/messages/produce.ts'
 import { buildBatch } from '../../src/protocol/record.ts'
 import { ZERO_UUID } from '../../src/protocol/schema.ts'
-import type { Endpoint } from '../support/broker.ts'
+import type { Endpoint } from '../../test/support/harness/broker.ts'
+import { ensureKafkaJars, javaArguments } from '../../test/support/harness/kafka-jars.ts'
+import { type Launched, launchLines, until } from '../../test/support/harness/process.ts'
 import { ask, type Cluster, createTopic, partitionsOf, whenInSync } from '../support/cluster.ts'
 import { clusterSuite, type DeclareInCluster } from '../support/cluster-scenario.ts'
-import { ensureKafkaJars, javaArguments } from '../support/kafka-jars.ts'
-import { type Launched, launchLines, until } from '../support/process.ts'
 
 /** Produces one record, and returns the result for the partition. */
 async function produce(

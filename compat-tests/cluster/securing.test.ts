@@ -11,8 +11,15 @@ import { fileURLToPath } from 'node:url'
 import kafkajs, { type KafkaConfig } from 'kafkajs'
 import { expect, test } from 'vitest'
 import { localCertificatesIn, renewLocalCertificates } from '../../src/base/node/local-authority.ts'
-import { brokerNode } from '../support/broker.ts'
-import { freePort, type Launched, lastLines, launch, runOrThrow, until } from '../support/process.ts'
+import { brokerNode } from '../../test/support/harness/broker.ts'
+import {
+  freePort,
+  type Launched,
+  lastLines,
+  launch,
+  runOrThrow,
+  until,
+} from '../../test/support/harness/process.ts'
 import { startKafkajs } from './producers.ts'
 
 const program = fileURLToPath(new URL('../../bin/loggerhead.js', import.meta.url))

@@ -17,13 +17,18 @@ import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { ApiVersions } from '../../src/protocol/messages/api-versions.ts'
 import { DescribeQuorum } from '../../src/protocol/messages/describe-quorum.ts'
 import { work } from '../../src/queue.ts'
-import { ConsumerMember, testClientFor } from '../../test/support/heartbeat-member.ts'
-import { openLiveSink } from '../../test/support/live-sink.ts'
+import { ConsumerMember, testClientFor } from '../../test/support/clients/heartbeat-member.ts'
+import { openLiveSink } from '../../test/support/fakes/live-sink.ts'
+import {
+  type BrokerOptions,
+  type BrokerProcess,
+  brokerNode,
+  createBroker,
+} from '../../test/support/harness/broker.ts'
+import { freePort, runOrThrow, sleep, until } from '../../test/support/harness/process.ts'
 import { kcatRead } from '../kcat/client.ts'
-import { type BrokerOptions, type BrokerProcess, brokerNode, createBroker } from '../support/broker.ts'
 import { checkOut } from '../support/check-out.ts'
 import { ask, type Cluster, createTopic, partitionsOf, whenInSync } from '../support/cluster.ts'
-import { freePort, runOrThrow, sleep, until } from '../support/process.ts'
 import { producers, type Writing } from './producers.ts'
 
 const repository = fileURLToPath(new URL('../..', import.meta.url))

@@ -3,7 +3,7 @@ import { Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import type * as Confluent from '@confluentinc/kafka-javascript'
 import { onTestFinished } from 'vitest'
-import { until } from '../support/process.ts'
+import { until } from '../../test/support/harness/process.ts'
 import { type Scene, suite } from '../support/scenario.ts'
 import { confluent, confluentMissing, errorOf, nameOf, numbered } from './client.ts'
 

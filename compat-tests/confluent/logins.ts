@@ -3,9 +3,9 @@
  * broker refuses it. The promise API then creates a topic, produces, consumes in a group, and commits.
  */
 import type { GlobalConfig } from '@confluentinc/kafka-javascript'
+import { until } from '../../test/support/harness/process.ts'
 import type { Case } from '../security/cases.ts'
 import type { Answer } from '../security/node-clients.ts'
-import { until } from '../support/process.ts'
 import { confluent, errorOf } from './client.ts'
 
 const values = ['0', '1', '2']

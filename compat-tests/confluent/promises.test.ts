@@ -1,7 +1,7 @@
 /** Tests the promise API of Confluent's client, which resembles that of kafkajs. */
 import type { KafkaJS } from '@confluentinc/kafka-javascript'
 import { expect, onTestFinished } from 'vitest'
-import { until } from '../support/process.ts'
+import { until } from '../../test/support/harness/process.ts'
 import { type Scene, suite } from '../support/scenario.ts'
 import { storedCodecs } from '../support/stored-codecs.ts'
 import { confluent, confluentMissing, errorOf, numbered } from './client.ts'

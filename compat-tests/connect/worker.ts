@@ -1,8 +1,8 @@
 /** Runs a worker of Kafka Connect with the file connectors, standalone or distributed. */
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { freePort, type Launched, lastLines, launch, until } from '../../test/support/harness/process.ts'
 import { connectArguments, ensureConnectJars } from '../support/connect-jars.ts'
-import { freePort, type Launched, lastLines, launch, until } from '../support/process.ts'
 
 export type Properties = Readonly<Record<string, string>>
 

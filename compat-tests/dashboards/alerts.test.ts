@@ -6,7 +6,7 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { runOrThrow } from '../support/process.ts'
+import { runOrThrow } from '../../test/support/harness/process.ts'
 import { monitoring, prometheusMissing } from './prometheus.ts'
 
 interface Fault {

@@ -7,7 +7,7 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { freePort, type Launched, lastLines, launch, until } from '../support/process.ts'
+import { freePort, type Launched, lastLines, launch, until } from '../../test/support/harness/process.ts'
 
 export const monitoring = fileURLToPath(new URL('../../docker/monitoring', import.meta.url))
 

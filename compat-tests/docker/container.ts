@@ -3,7 +3,7 @@
  * its containers and volumes are removed.
  */
 import { afterAll, describe, inject } from 'vitest'
-import { type Finished, run, runOrThrow, until } from '../support/process.ts'
+import { type Finished, run, runOrThrow, until } from '../../test/support/harness/process.ts'
 
 const provided = inject('docker')
 

@@ -7,7 +7,7 @@ import { mkdtemp } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { run } from '../support/process.ts'
+import { run } from '../../test/support/harness/process.ts'
 
 export const repository = fileURLToPath(new URL('../..', import.meta.url))
 

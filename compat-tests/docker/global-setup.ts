@@ -7,7 +7,7 @@ import { spawnSync } from 'node:child_process'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { TestProject } from 'vitest/node'
-import { runOrThrow } from '../support/process.ts'
+import { runOrThrow } from '../../test/support/harness/process.ts'
 import { baseImage, type Engine, NoDocker, openEngine, repository } from './engine.ts'
 
 declare module 'vitest' {

@@ -10,8 +10,8 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
+import { until } from '../../test/support/harness/process.ts'
 import { kcatOrThrow, kcatProduce, kcatRead } from '../kcat/client.ts'
-import { until } from '../support/process.ts'
 import { describeDocker, docker, startContainer } from './container.ts'
 
 interface ModuleStart {

@@ -1,8 +1,8 @@
 /** Tests how a container stops, and that all acknowledged records are still there after the next start. */
 import { expect, test } from 'vitest'
+import { freePort, until } from '../../test/support/harness/process.ts'
 import { connectClient, createTopic, withProducer } from '../kafkajs/client.ts'
 import { kcatRead } from '../kcat/client.ts'
-import { freePort, until } from '../support/process.ts'
 import { type Container, createVolume, describeDocker, startContainer } from './container.ts'
 
 async function startOnVolume(): Promise<{ container: Container; bootstrap: string; options: string[] }> {

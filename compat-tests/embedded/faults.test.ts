@@ -7,7 +7,7 @@ import kafkajs, { type KafkaConfig } from 'kafkajs'
 import { type BrokerOptions, createBroker, type EmbeddedBroker } from 'loggerhead'
 import { brokerTest } from 'loggerhead/vitest'
 import { describe, expect } from 'vitest'
-import { until } from '../support/process.ts'
+import { until } from '../../test/support/harness/process.ts'
 
 const test = brokerTest()
 

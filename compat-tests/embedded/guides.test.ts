@@ -1,9 +1,9 @@
-/** Runs the first programs of the guides that need a client. `test/guides.test.ts` runs the others. */
+/** Runs the first programs of the guides that need a client. `test/docs/guides.test.ts` runs the others. */
 import { expect, test } from 'vitest'
-import { guides, missingLines, needsNodeClient } from '../../test/support/guides.ts'
-import { brokerNode } from '../support/broker.ts'
+import { brokerNode } from '../../test/support/harness/broker.ts'
+import { guides, missingLines, needsNodeClient } from '../../test/support/harness/guides.ts'
+import { run } from '../../test/support/harness/process.ts'
 import { installConfluentBinding } from '../support/confluent-binding.ts'
-import { run } from '../support/process.ts'
 import { suitesFolder } from '../support/recordings.ts'
 
 const confluentMissing = await installConfluentBinding(suitesFolder)

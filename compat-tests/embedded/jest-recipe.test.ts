@@ -7,8 +7,8 @@ import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } fr
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { brokerNode } from '../support/broker.ts'
-import { run, runOrThrow } from '../support/process.ts'
+import { brokerNode } from '../../test/support/harness/broker.ts'
+import { run, runOrThrow } from '../../test/support/harness/process.ts'
 
 const root = dirname(dirname(import.meta.dirname))
 const folder = mkdtempSync(join(tmpdir(), 'loggerhead-jest-'))

@@ -1,8 +1,8 @@
 /** Runs the example for `node:test` from docs/guides/embedding.md unchanged. */
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
-import { brokerNode } from '../support/broker.ts'
-import { run } from '../support/process.ts'
+import { brokerNode } from '../../test/support/harness/broker.ts'
+import { run } from '../../test/support/harness/process.ts'
 
 const path = (name: string) => fileURLToPath(new URL(name, import.meta.url))
 

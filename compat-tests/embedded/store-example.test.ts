@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, expect, test } from 'vitest'
-import { brokerNode } from '../support/broker.ts'
-import { run } from '../support/process.ts'
+import { brokerNode } from '../../test/support/harness/broker.ts'
+import { run } from '../../test/support/harness/process.ts'
 
 const path = (name: string) => fileURLToPath(new URL(name, import.meta.url))
 const cwd = mkdtempSync(join(tmpdir(), 'loggerhead-store-'))

@@ -6,8 +6,8 @@ import { request } from 'node:https'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { text } from 'node:stream/consumers'
+import { freePort, type Launched, lastLines, launch, until } from '../../test/support/harness/process.ts'
 import { installProgram } from '../support/conda.ts'
-import { freePort, type Launched, lastLines, launch, until } from '../support/process.ts'
 
 const program = 'kube-apiserver'
 

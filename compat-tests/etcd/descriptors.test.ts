@@ -12,8 +12,8 @@ import {
 import { describeServices } from '../../src/services/etcd/grpc/descriptors.ts'
 import { etcdServices } from '../../src/services/etcd/grpc/etcd-services.ts'
 import type { StoreNode } from '../../src/services/etcd/grpc/store-node.ts'
-import { ManualClock } from '../../test/support/manual-clock.ts'
-import { MemoryAccounts } from '../../test/support/store-accounts.ts'
+import { ManualClock } from '../../test/support/fakes/manual-clock.ts'
+import { MemoryAccounts } from '../../test/support/fakes/store-accounts.ts'
 
 /** The procedures are only described, not called, so they need no store. */
 const clock = new ManualClock()

@@ -6,8 +6,8 @@ import { createHash } from 'node:crypto'
 import { ConstantBackoff, noop } from 'cockatiel'
 import { Etcd3, type IKeyValue, type Watcher } from 'etcd3'
 import { afterAll, beforeAll, describe, test } from 'vitest'
+import { until } from '../../test/support/harness/process.ts'
 import { expectAnswerOf } from '../support/peer-answers.ts'
-import { until } from '../support/process.ts'
 import { type Kind, kinds, type Pair, pairMissing, startPair } from './pair.ts'
 
 if (pairMissing) console.error(`SKIPPED the comparison with etcd: ${pairMissing}`)

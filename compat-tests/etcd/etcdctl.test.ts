@@ -3,9 +3,9 @@
  * answers.
  */
 import { afterAll, beforeAll, describe, test } from 'vitest'
+import { run, until } from '../../test/support/harness/process.ts'
 import { goMissing, goProgram } from '../support/go.ts'
 import { expectAnswerOf } from '../support/peer-answers.ts'
-import { run, until } from '../support/process.ts'
 import { etcdTools, type Kind, kinds, type Pair, startPair } from './pair.ts'
 
 if (goMissing) console.error(`SKIPPED the comparison with etcd: ${goMissing}`)

@@ -2,8 +2,8 @@
  * Sends the same requests over HTTP to the key-value store and to etcd, and compares the answers.
  */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { until } from '../../test/support/harness/process.ts'
 import { answerOfPeer, expectAnswerOf } from '../support/peer-answers.ts'
-import { until } from '../support/process.ts'
 import { type Kind, kinds, type Pair, pairMissing, startPair } from './pair.ts'
 
 if (pairMissing) console.error(`SKIPPED the comparison with etcd: ${pairMissing}`)

@@ -6,9 +6,9 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { beforeAll, describe, expect, test } from 'vitest'
+import { runOrThrow } from '../../test/support/harness/process.ts'
 import { goMissing, goProgram } from '../support/go.ts'
 import { expectAnswerOf } from '../support/peer-answers.ts'
-import { runOrThrow } from '../support/process.ts'
 import { type EtcdProgram, membersOf, programs, startMembers } from './members.ts'
 
 if (goMissing) console.error(`SKIPPED the comparison with etcd: ${goMissing}`)

@@ -7,10 +7,17 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { runCommand } from '../../test/support/command-line.ts'
-import { brokerNode } from '../support/broker.ts'
+import { runCommand } from '../../test/support/clients/command-line.ts'
+import { brokerNode } from '../../test/support/harness/broker.ts'
+import {
+  type Finished,
+  freePort,
+  type Launched,
+  launch,
+  run,
+  until,
+} from '../../test/support/harness/process.ts'
 import { goMissing, goProgram } from '../support/go.ts'
-import { type Finished, freePort, type Launched, launch, run, until } from '../support/process.ts'
 
 const tools = fileURLToPath(new URL('go', import.meta.url))
 const loggerhead = fileURLToPath(new URL('../../bin/loggerhead.js', import.meta.url))

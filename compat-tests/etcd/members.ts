@@ -2,10 +2,10 @@
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { brokerNode } from '../support/broker.ts'
+import { brokerNode } from '../../test/support/harness/broker.ts'
+import { freePort, type Launched, launch, until } from '../../test/support/harness/process.ts'
 import { goProgram } from '../support/go.ts'
 import { isLive } from '../support/peer-answers.ts'
-import { freePort, type Launched, launch, until } from '../support/process.ts'
 import { etcdTools } from './pair.ts'
 
 const loggerhead = fileURLToPath(new URL('../../bin/loggerhead.js', import.meta.url))

@@ -7,11 +7,11 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { type BrokerProcess, startBroker } from '../support/broker.ts'
+import { type BrokerProcess, startBroker } from '../../test/support/harness/broker.ts'
+import { freePort, launch } from '../../test/support/harness/process.ts'
 import { startCluster } from '../support/cluster.ts'
 import { goMissing, goProgram } from '../support/go.ts'
 import { isLive } from '../support/peer-answers.ts'
-import { freePort, launch } from '../support/process.ts'
 
 /** The folder of the Go module with etcd's programs. */
 export const etcdTools = fileURLToPath(new URL('go', import.meta.url))

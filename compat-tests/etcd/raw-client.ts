@@ -13,8 +13,8 @@ import {
 } from '../../src/protocol/protobuf/protobuf-message.ts'
 import { etcdServices } from '../../src/services/etcd/grpc/etcd-services.ts'
 import type { StoreNode } from '../../src/services/etcd/grpc/store-node.ts'
-import { ManualClock } from '../../test/support/manual-clock.ts'
-import { MemoryAccounts } from '../../test/support/store-accounts.ts'
+import { ManualClock } from '../../test/support/fakes/manual-clock.ts'
+import { MemoryAccounts } from '../../test/support/fakes/store-accounts.ts'
 
 type Message = EncodableMessage<ProtobufFields>
 

@@ -3,8 +3,8 @@
  * The scripts share one store, so revisions are compared, too.
  */
 import { afterAll, beforeAll, describe, test } from 'vitest'
+import { sleep, until } from '../../test/support/harness/process.ts'
 import { expectAnswerOf } from '../support/peer-answers.ts'
-import { sleep, until } from '../support/process.ts'
 import { isCluster, type Kind, kinds, type Pair, pairMissing, startPair } from './pair.ts'
 import { RawClient, soon } from './raw-client.ts'
 

@@ -7,10 +7,17 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { startBroker } from '../../test/support/harness/broker.ts'
+import {
+  freePort,
+  type Launched,
+  launch,
+  run,
+  runOrThrow,
+  until,
+} from '../../test/support/harness/process.ts'
 import { cliFor } from '../cli/command.ts'
-import { startBroker } from '../support/broker.ts'
 import { goMissing, goProgram } from '../support/go.ts'
-import { freePort, type Launched, launch, run, runOrThrow, until } from '../support/process.ts'
 
 const tools = fileURLToPath(new URL('go', import.meta.url))
 const kinds = ['etcd', 'loggerhead'] as const

@@ -1,14 +1,14 @@
 /**
  * Runs the tests of each project in `examples/projects/` with `npm run example`, and checks the projects'
- * types. They are here and not in `test/examples.test.ts`, because they install several test runners.
+ * types. They are here and not in `test/docs/examples.test.ts`, because they install several test runners.
  */
 import { existsSync, globSync, readFileSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
 import { stripVTControlCharacters } from 'node:util'
 import { expect, test } from 'vitest'
-import { root } from '../../test/support/source-files.ts'
+import { run } from '../../test/support/harness/process.ts'
+import { root } from '../../test/support/harness/source-files.ts'
 import { confluentMissing } from '../confluent/client.ts'
-import { run } from '../support/process.ts'
 
 /** The line with which the runner of each project says that all tests have passed. */
 const summaries: Record<string, RegExp> = {

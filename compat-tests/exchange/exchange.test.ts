@@ -3,15 +3,15 @@
  * each codec.
  */
 import { expect } from 'vitest'
+import { fetch } from '../../test/support/clients/requests.ts'
+import { Connection } from '../../test/support/clients/wire.ts'
+import type { Endpoint } from '../../test/support/harness/broker.ts'
+import { kafkaTool } from '../../test/support/harness/kafka-jars.ts'
+import { until } from '../../test/support/harness/process.ts'
 import { compressions, connectClient, createTopic, seen, withProducer } from '../kafkajs/client.ts'
 import { kcatProduce, kcatRead } from '../kcat/client.ts'
 import { createConsumer, produce } from '../platformatic/client.ts'
-import type { Endpoint } from '../support/broker.ts'
-import { kafkaTool } from '../support/kafka-jars.ts'
-import { until } from '../support/process.ts'
-import { fetch } from '../support/requests.ts'
 import { suite } from '../support/scenario.ts'
-import { Connection } from '../support/wire.ts'
 
 const codecs = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const
 type Codec = (typeof codecs)[number]

@@ -5,8 +5,8 @@
 import { existsSync } from 'node:fs'
 import { mkdir, readdir, rm } from 'node:fs/promises'
 import { delimiter, join } from 'node:path'
-import { cacheFolder, ensureCached } from '../support/cache-folder.ts'
-import { runOrThrow } from '../support/process.ts'
+import { cacheFolder, ensureCached } from '../../test/support/harness/cache-folder.ts'
+import { runOrThrow } from '../../test/support/harness/process.ts'
 
 export interface Unpacked {
   /** The root of the unpacked files. */

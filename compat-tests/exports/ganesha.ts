@@ -8,7 +8,7 @@ import { mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'
 import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { freePort, type Launched, lastLines, launch, until } from '../support/process.ts'
+import { freePort, type Launched, lastLines, launch, until } from '../../test/support/harness/process.ts'
 import { unpack } from './debian.ts'
 
 export interface Ganesha {

@@ -11,8 +11,8 @@ import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { cacheFolder, ensureCached } from '../support/cache-folder.ts'
-import { freePort, lastLines, launch, runOrThrow, until } from '../support/process.ts'
+import { cacheFolder, ensureCached } from '../../test/support/harness/cache-folder.ts'
+import { freePort, lastLines, launch, runOrThrow, until } from '../../test/support/harness/process.ts'
 import { type Unpacked, unpack } from './debian.ts'
 
 /** The address under which the guest reaches this machine's loopback address. */

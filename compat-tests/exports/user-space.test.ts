@@ -8,7 +8,7 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { run, runOrThrow, until } from '../support/process.ts'
+import { run, runOrThrow, until } from '../../test/support/harness/process.ts'
 import { another, Exporters } from './exporters.ts'
 
 const MIB = 2 ** 20

@@ -5,7 +5,12 @@
  */
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { SmallDisk } from '../../test/crash/small-disk.ts'
+import { createTopic as createRawTopic, produce } from '../../test/support/clients/requests.ts'
+import { Connection, recordBatch } from '../../test/support/clients/wire.ts'
+import { type BrokerProcess, startBroker } from '../../test/support/harness/broker.ts'
+import { ensureKafkaJars, javaArguments } from '../../test/support/harness/kafka-jars.ts'
+import { launchLines, sleep, until } from '../../test/support/harness/process.ts'
+import { SmallDisk } from '../../test/support/harness/small-disk.ts'
 import {
   type Client,
   connectClient,
@@ -14,11 +19,6 @@ import {
   withAdmin,
   withProducer,
 } from '../kafkajs/client.ts'
-import { type BrokerProcess, startBroker } from '../support/broker.ts'
-import { ensureKafkaJars, javaArguments } from '../support/kafka-jars.ts'
-import { launchLines, sleep, until } from '../support/process.ts'
-import { createTopic as createRawTopic, produce } from '../support/requests.ts'
-import { Connection, recordBatch } from '../support/wire.ts'
 
 const diskMegabytes = 96
 /**

@@ -7,7 +7,7 @@
  */
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { lastLines, until } from '../support/process.ts'
+import { lastLines, until } from '../../test/support/harness/process.ts'
 import { createKinds, kinds, playSteps } from './kinds.ts'
 import { type Run, readers } from './readers.ts'
 import { Stage } from './stage.ts'

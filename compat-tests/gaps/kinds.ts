@@ -8,8 +8,8 @@ import { adoptBucket } from '../../src/client/admin/adoption.ts'
 import { type BatchOptions, buildBatch } from '../../src/protocol/record.ts'
 import { batchBytesOf } from '../../src/protocol/record-batch.ts'
 import { repairPartition } from '../../src/storage/directory/repair.ts'
+import { until } from '../../test/support/harness/process.ts'
 import { connectClient } from '../kafkajs/client.ts'
-import { until } from '../support/process.ts'
 import type { Stage } from './stage.ts'
 
 /** A script for `Stage.play`, or code. */

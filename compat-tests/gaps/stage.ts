@@ -16,7 +16,7 @@ import { createTopics } from '../../src/client/topics.ts'
 import type { Partition } from '../../src/cluster/partitions/partition.ts'
 import { configOf } from '../../src/embedded/broker-options.ts'
 import { buildBatch } from '../../src/protocol/record.ts'
-import { until } from '../support/process.ts'
+import { until } from '../../test/support/harness/process.ts'
 
 /** No coordinator knows the transactions of a script, so the broker must not search for hanging ones. */
 class StageClock extends NodeClock {

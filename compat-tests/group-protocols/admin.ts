@@ -16,9 +16,9 @@ import { ListGroups } from '../../src/protocol/messages/list-groups.ts'
 import { Metadata } from '../../src/protocol/messages/metadata.ts'
 import { StreamsGroupDescribe } from '../../src/protocol/messages/streams-group-describe.ts'
 import { ZERO_UUID } from '../../src/protocol/schema.ts'
-import { RawClient } from '../../test/support/raw-client.ts'
-import type { Endpoint } from '../support/broker.ts'
-import { until } from '../support/process.ts'
+import { RawClient } from '../../test/support/clients/raw-client.ts'
+import type { Endpoint } from '../../test/support/harness/broker.ts'
+import { until } from '../../test/support/harness/process.ts'
 
 export const nameOf = ({ errorCode }: { errorCode: number }) => errorName(errorCode) ?? `error ${errorCode}`
 

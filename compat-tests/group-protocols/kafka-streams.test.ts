@@ -1,7 +1,7 @@
 /** Runs Kafka Streams with `group.protocol=streams`. In each scenario, every word must be counted once. */
 import { isDeepStrictEqual } from 'node:util'
 import { expect } from 'vitest'
-import { until } from '../support/process.ts'
+import { until } from '../../test/support/harness/process.ts'
 import { countWhileKilled, countWords, type Instance, type View } from '../transactions/word-count.ts'
 import type { Admin } from './admin.ts'
 import { groupSuite } from './suite.ts'

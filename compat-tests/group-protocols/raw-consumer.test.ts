@@ -3,7 +3,7 @@
  * in their order, so each result reads as the story of its scenario.
  */
 import { DescribeGroups } from '../../src/protocol/messages/describe-groups.ts'
-import { sleep, until } from '../support/process.ts'
+import { sleep, until } from '../../test/support/harness/process.ts'
 import { type Admin, nameOf } from './admin.ts'
 import { ClassicConsumer, Consumer, counted, removeMember, StreamsThread, settle } from './raw-members.ts'
 import { beginTransaction, commit, committed, deleteOffset, outsider } from './raw-offsets.ts'

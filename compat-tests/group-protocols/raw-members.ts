@@ -17,7 +17,7 @@ import { LeaveGroup } from '../../src/protocol/messages/leave-group.ts'
 import { StreamsGroupHeartbeat } from '../../src/protocol/messages/streams-group-heartbeat.ts'
 import { SyncGroup } from '../../src/protocol/messages/sync-group.ts'
 import type { DecodedResponseOf, EncodableRequestOf } from '../../src/protocol/schema.ts'
-import { until } from '../support/process.ts'
+import { until } from '../../test/support/harness/process.ts'
 import { type Admin, nameOf } from './admin.ts'
 
 type ConsumerRequest = Partial<EncodableRequestOf<typeof ConsumerGroupHeartbeat>>

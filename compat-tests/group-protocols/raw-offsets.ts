@@ -7,7 +7,7 @@ import { OffsetCommit } from '../../src/protocol/messages/offset-commit.ts'
 import { OffsetDelete } from '../../src/protocol/messages/offset-delete.ts'
 import { OffsetFetch } from '../../src/protocol/messages/offset-fetch.ts'
 import { TxnOffsetCommit } from '../../src/protocol/messages/txn-offset-commit.ts'
-import { until } from '../support/process.ts'
+import { until } from '../../test/support/harness/process.ts'
 import { type Admin, nameOf } from './admin.ts'
 
 export interface Committer {

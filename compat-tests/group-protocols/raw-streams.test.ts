@@ -5,7 +5,7 @@
  */
 import { StreamsGroupTopologyDescriptionUpdate } from '../../src/protocol/messages/streams-group-topology-description-update.ts'
 import { MAX_INT64 } from '../../src/protocol/schema.ts'
-import { until } from '../support/process.ts'
+import { until } from '../../test/support/harness/process.ts'
 import { type Admin, nameOf } from './admin.ts'
 import { countedTasks, StreamsThread, type Subtopology, settle, subtopology } from './raw-members.ts'
 import { beginTransaction, commit, committed, deleteOffset, outsider } from './raw-offsets.ts'

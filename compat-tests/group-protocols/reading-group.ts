@@ -2,8 +2,9 @@
  * Runs a group of real consumers while records are written to its topic without a pause, and notes who reads
  * what. So a test sees the assignments as the consumers follow them, and not only as the broker reports them.
  */
+
+import { sleep, until } from '../../test/support/harness/process.ts'
 import { connectClient, withAdmin, withProducer } from '../kafkajs/client.ts'
-import { sleep, until } from '../support/process.ts'
 import type { Client } from './clients.ts'
 
 export const PARTITIONS = 6

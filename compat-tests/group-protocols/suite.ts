@@ -4,7 +4,12 @@
  * sends a heartbeat only every 5 s, and a target assignment is computed only once in a second.
  */
 import { afterAll, beforeAll, describe, test } from 'vitest'
-import { type BrokerKind, type BrokerProcess, startBroker, stopAndRemove } from '../support/broker.ts'
+import {
+  type BrokerKind,
+  type BrokerProcess,
+  startBroker,
+  stopAndRemove,
+} from '../../test/support/harness/broker.ts'
 import { compare, requireSuccess } from '../support/comparison.ts'
 import { answerOfPeer, isLive } from '../support/peer-answers.ts'
 import { warmUp } from '../support/warm-up.ts'

@@ -1,6 +1,7 @@
 /** Runs Apache Kafka's tools on the group of a scenario, which is called GROUP in arguments and results. */
+
+import type { Tool } from '../../test/support/harness/kafka-jars.ts'
 import { tool } from '../kafka-tools/tool.ts'
-import type { Tool } from '../support/kafka-jars.ts'
 import type { Admin } from './admin.ts'
 
 /** Returns a function that runs a tool, and returns its exit code and its sorted lines about the scenario. */

@@ -1,6 +1,6 @@
 /** Runs Apache Kafka's tools on consumer groups and streams groups. Their members send single requests. */
-import type { Tool } from '../support/kafka-jars.ts'
-import { until } from '../support/process.ts'
+import type { Tool } from '../../test/support/harness/kafka-jars.ts'
+import { until } from '../../test/support/harness/process.ts'
 import { Consumer, StreamsThread, settle, subtopology } from './raw-members.ts'
 import { commit } from './raw-offsets.ts'
 import { groupSuite } from './suite.ts'

@@ -5,13 +5,13 @@
  * committed.
  */
 import { expect } from 'vitest'
+import { committedOffset } from '../../test/support/clients/requests.ts'
+import { Connection } from '../../test/support/clients/wire.ts'
+import type { Endpoint } from '../../test/support/harness/broker.ts'
+import { ensureKafkaJars } from '../../test/support/harness/kafka-jars.ts'
+import { launchLines, sleep, until } from '../../test/support/harness/process.ts'
 import { connectClient, createTopic, withProducer } from '../kafkajs/client.ts'
-import type { Endpoint } from '../support/broker.ts'
-import { ensureKafkaJars } from '../support/kafka-jars.ts'
-import { launchLines, sleep, until } from '../support/process.ts'
-import { committedOffset } from '../support/requests.ts'
 import { type Scene, suite } from '../support/scenario.ts'
-import { Connection } from '../support/wire.ts'
 import { type Client, clients, type Sighting } from './members.ts'
 
 const partitions = 4

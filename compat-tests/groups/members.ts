@@ -3,8 +3,8 @@
  * each record that they read.
  */
 import { fileURLToPath } from 'node:url'
-import { brokerNode, type Endpoint } from '../support/broker.ts'
-import { toolArguments } from '../support/kafka-jars.ts'
+import { brokerNode, type Endpoint } from '../../test/support/harness/broker.ts'
+import { toolArguments } from '../../test/support/harness/kafka-jars.ts'
 
 export interface Sighting {
   partition: number

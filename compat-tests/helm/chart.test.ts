@@ -6,9 +6,9 @@
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
-import { guides, needsHelm } from '../../test/support/guides.ts'
-import { root } from '../../test/support/source-files.ts'
-import { lastLines, runOrThrow, until } from '../support/process.ts'
+import { guides, needsHelm } from '../../test/support/harness/guides.ts'
+import { lastLines, runOrThrow, until } from '../../test/support/harness/process.ts'
+import { root } from '../../test/support/harness/source-files.ts'
 import { CHART, installKubernetes, Kubernetes, PATIENCE_MS, PATIENT } from './kubernetes.ts'
 
 const missing = await installKubernetes()

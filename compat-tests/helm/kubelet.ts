@@ -9,8 +9,8 @@
  */
 import { chmodSync, chownSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { type Launched, launch, sleep } from '../../test/support/harness/process.ts'
 import type { ApiServer } from '../etcd/api-server.ts'
-import { type Launched, launch, sleep } from '../support/process.ts'
 import { type ContainerOptions, ENTRYPOINT, type Machine } from './machine.ts'
 
 /** CoreDNS keeps an answer for up to 30 s. A shorter time shows the same, and keeps the tests short. */

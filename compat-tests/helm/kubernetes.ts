@@ -7,9 +7,6 @@
 import { copyFile, glob, mkdir, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { root } from '../../test/support/source-files.ts'
-import { ApiServer, installApiServer } from '../etcd/api-server.ts'
-import { installProgram } from '../support/conda.ts'
 import {
   type Finished,
   freePort,
@@ -20,7 +17,10 @@ import {
   run,
   runOrThrow,
   until,
-} from '../support/process.ts'
+} from '../../test/support/harness/process.ts'
+import { root } from '../../test/support/harness/source-files.ts'
+import { ApiServer, installApiServer } from '../etcd/api-server.ts'
+import { installProgram } from '../support/conda.ts'
 import { Kubelet, type RunningPod } from './kubelet.ts'
 import { Machine } from './machine.ts'
 

@@ -19,8 +19,15 @@ import {
 } from 'node:fs'
 import { join, relative } from 'node:path'
 import { currentBuild } from '../../scripts/current-build.mjs'
-import { root as repository } from '../../test/support/source-files.ts'
-import { type Launched, lastLines, launch, run, runOrThrow, until } from '../support/process.ts'
+import {
+  type Launched,
+  lastLines,
+  launch,
+  run,
+  runOrThrow,
+  until,
+} from '../../test/support/harness/process.ts'
+import { root as repository } from '../../test/support/harness/source-files.ts'
 
 export interface PodNetwork {
   readonly address: string

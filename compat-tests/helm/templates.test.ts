@@ -2,8 +2,8 @@
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import manifest from '../../package.json' with { type: 'json' }
-import { root } from '../../test/support/source-files.ts'
-import { run, runOrThrow } from '../support/process.ts'
+import { run, runOrThrow } from '../../test/support/harness/process.ts'
+import { root } from '../../test/support/harness/source-files.ts'
 import { CHART, installHelm } from './kubernetes.ts'
 
 const missing = await installHelm()

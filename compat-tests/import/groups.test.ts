@@ -15,11 +15,11 @@ import {
   type HeartbeatMember,
   StreamsMember,
   testClientFor,
-} from '../../test/support/heartbeat-member.ts'
+} from '../../test/support/clients/heartbeat-member.ts'
+import { brokerNode, startBroker } from '../../test/support/harness/broker.ts'
+import { runOrThrow } from '../../test/support/harness/process.ts'
 import { cliFor } from '../cli/command.ts'
-import { brokerNode, startBroker } from '../support/broker.ts'
 import { checkOut } from '../support/check-out.ts'
-import { runOrThrow } from '../support/process.ts'
 
 /** The last commit whose brokers skip the records of these groups. */
 const OLD_COMMIT = '8dedac2a'

@@ -4,6 +4,8 @@ import { readdir, readFile, rename } from 'node:fs/promises'
 import { join } from 'node:path'
 import { AclOperationTypes, AclPermissionTypes, AclResourceTypes, ResourcePatternTypes } from 'kafkajs'
 import { expect } from 'vitest'
+import { type BrokerProcess, startBroker } from '../../test/support/harness/broker.ts'
+import { until } from '../../test/support/harness/process.ts'
 import { type Cli, cliFor } from '../cli/command.ts'
 import {
   type Client,
@@ -15,8 +17,6 @@ import {
   withAdmin,
   withProducer,
 } from '../kafkajs/client.ts'
-import { type BrokerProcess, startBroker } from '../support/broker.ts'
-import { until } from '../support/process.ts'
 import { suite } from '../support/scenario.ts'
 import { warmUp } from '../support/warm-up.ts'
 

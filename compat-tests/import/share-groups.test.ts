@@ -5,11 +5,11 @@ import { alterConfigs } from '../../src/client/admin/configs.ts'
 import { deleteGroup, listGroups } from '../../src/client/groups.ts'
 import type { KafkaClient } from '../../src/client/kafka-client.ts'
 import { fetchShareOffsets } from '../../src/client/share/share-offsets.ts'
-import { QueueMember, testClientFor } from '../../test/support/heartbeat-member.ts'
+import { QueueMember, testClientFor } from '../../test/support/clients/heartbeat-member.ts'
+import { type BrokerProcess, startBroker } from '../../test/support/harness/broker.ts'
+import { runOrThrow } from '../../test/support/harness/process.ts'
 import { cliFor } from '../cli/command.ts'
 import { kcatRead } from '../kcat/client.ts'
-import { type BrokerProcess, startBroker } from '../support/broker.ts'
-import { runOrThrow } from '../support/process.ts'
 
 const PATIENCE = { timeout: 30_000 }
 const settings = {

@@ -3,9 +3,9 @@
  * each broker makes the requests of all programs. Each scenario reads its own line of the output.
  */
 import { fileURLToPath } from 'node:url'
-import type { BrokerKind, Endpoint } from '../support/broker.ts'
-import { ensureKafkaJars, javaArguments } from '../support/kafka-jars.ts'
-import { runOrThrow } from '../support/process.ts'
+import type { BrokerKind, Endpoint } from '../../test/support/harness/broker.ts'
+import { ensureKafkaJars, javaArguments } from '../../test/support/harness/kafka-jars.ts'
+import { runOrThrow } from '../../test/support/harness/process.ts'
 import { suite } from '../support/scenario.ts'
 
 const program = fileURLToPath(new URL('AdminCalls.java', import.meta.url))

@@ -1,8 +1,8 @@
 /** Sets and describes quotas with the Java client, and measures how accurately the broker enforces them. */
 import { fileURLToPath } from 'node:url'
 import { expect } from 'vitest'
-import { ensureKafkaJars, javaArguments } from '../support/kafka-jars.ts'
-import { runOrThrow } from '../support/process.ts'
+import { ensureKafkaJars, javaArguments } from '../../test/support/harness/kafka-jars.ts'
+import { runOrThrow } from '../../test/support/harness/process.ts'
 import { suite } from '../support/scenario.ts'
 
 const program = fileURLToPath(new URL('Quotas.java', import.meta.url))

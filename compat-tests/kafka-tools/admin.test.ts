@@ -5,8 +5,8 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { type BrokerKind, startBroker } from '../support/broker.ts'
-import { until } from '../support/process.ts'
+import { type BrokerKind, startBroker } from '../../test/support/harness/broker.ts'
+import { until } from '../../test/support/harness/process.ts'
 import { suite } from '../support/scenario.ts'
 import { type Answer, createTopic, tool, withFile } from './tool.ts'
 

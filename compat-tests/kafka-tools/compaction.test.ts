@@ -6,6 +6,9 @@
 import { readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'vitest'
+import { type BrokerProcess, startBroker } from '../../test/support/harness/broker.ts'
+import { kafkaTool } from '../../test/support/harness/kafka-jars.ts'
+import { until } from '../../test/support/harness/process.ts'
 import {
   type Compression,
   compressions,
@@ -13,9 +16,6 @@ import {
   createTopic,
   withProducer,
 } from '../kafkajs/client.ts'
-import { type BrokerProcess, startBroker } from '../support/broker.ts'
-import { kafkaTool } from '../support/kafka-jars.ts'
-import { until } from '../support/process.ts'
 import { suite } from '../support/scenario.ts'
 import { warmUp } from '../support/warm-up.ts'
 

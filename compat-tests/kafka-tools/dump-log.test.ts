@@ -6,9 +6,9 @@
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'vitest'
+import { type BrokerProcess, startBroker } from '../../test/support/harness/broker.ts'
+import { kafkaTool } from '../../test/support/harness/kafka-jars.ts'
 import { compressions, connectClient, consume, createTopic, withProducer } from '../kafkajs/client.ts'
-import { type BrokerProcess, startBroker } from '../support/broker.ts'
-import { kafkaTool } from '../support/kafka-jars.ts'
 import { suite } from '../support/scenario.ts'
 import { warmUp } from '../support/warm-up.ts'
 

@@ -1,7 +1,7 @@
 /** Runs Kafka's command-line tools with the less common options that scripts and operators use. */
 import { expect } from 'vitest'
-import type { Tool } from '../support/kafka-jars.ts'
-import { until } from '../support/process.ts'
+import type { Tool } from '../../test/support/harness/kafka-jars.ts'
+import { until } from '../../test/support/harness/process.ts'
 import { suite } from '../support/scenario.ts'
 import { runTool } from '../support/tool-machine.ts'
 import { type Answer, createTopic, tool, withFile } from './tool.ts'

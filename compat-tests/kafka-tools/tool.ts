@@ -4,8 +4,8 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { Tool } from '../support/kafka-jars.ts'
-import { until } from '../support/process.ts'
+import type { Tool } from '../../test/support/harness/kafka-jars.ts'
+import { until } from '../../test/support/harness/process.ts'
 import { runTool } from '../support/tool-machine.ts'
 
 /**

@@ -1,6 +1,6 @@
 /** Runs Kafka's own command-line tools with the options that users and scripts need most. */
 import { expect } from 'vitest'
-import { kafkaTool, type Tool } from '../support/kafka-jars.ts'
+import { kafkaTool, type Tool } from '../../test/support/harness/kafka-jars.ts'
 import { suite } from '../support/scenario.ts'
 import { type Answer, createTopic, tool, withFile } from './tool.ts'
 

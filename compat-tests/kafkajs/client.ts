@@ -7,7 +7,7 @@ import { zstdCompress, zstdDecompress } from 'node:zlib'
 import kafkajs, { type Consumer, type EachMessagePayload, type KafkaMessage } from 'kafkajs'
 import { compressFrame, decompressFrame } from 'lz4-napi'
 import snappy from 'snappy'
-import { until } from '../support/process.ts'
+import { until } from '../../test/support/harness/process.ts'
 
 const { CompressionCodecs, CompressionTypes, Kafka, logLevel } = kafkajs
 export type Client = InstanceType<typeof Kafka>

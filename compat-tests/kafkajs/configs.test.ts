@@ -3,7 +3,7 @@
  * replaces all settings of a resource.
  */
 import kafkajs from 'kafkajs'
-import { until } from '../support/process.ts'
+import { until } from '../../test/support/harness/process.ts'
 import { suite } from '../support/scenario.ts'
 import { connectClient, errorOf, withAdmin } from './client.ts'
 

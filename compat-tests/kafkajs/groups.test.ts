@@ -4,7 +4,7 @@
 import type kafkajs from 'kafkajs'
 import type { Consumer } from 'kafkajs'
 import { expect } from 'vitest'
-import { until } from '../support/process.ts'
+import { until } from '../../test/support/harness/process.ts'
 import { suite } from '../support/scenario.ts'
 import {
   type Client,

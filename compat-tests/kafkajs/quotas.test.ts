@@ -1,6 +1,6 @@
 /** Measures how accurately the broker enforces quotas for kafkajs. */
 import { expect } from 'vitest'
-import { kafkaTool } from '../support/kafka-jars.ts'
+import { kafkaTool } from '../../test/support/harness/kafka-jars.ts'
 import { suite } from '../support/scenario.ts'
 import { type Client, connectClient, consumeUntil, createTopic, withProducer } from './client.ts'
 

@@ -4,7 +4,7 @@
  */
 import kafkajs from 'kafkajs'
 import { expect } from 'vitest'
-import { until } from '../support/process.ts'
+import { until } from '../../test/support/harness/process.ts'
 import { suite } from '../support/scenario.ts'
 import { connectClient, createTopic, errorOf, withAdmin, withProducer } from './client.ts'
 

@@ -1,5 +1,5 @@
 /** Runs kcat, a command-line client that is based on librdkafka. */
-import { type Finished, type RunOptions, run, runOrThrow } from '../support/process.ts'
+import { type Finished, type RunOptions, run, runOrThrow } from '../../test/support/harness/process.ts'
 
 const timeoutMs = 30_000
 

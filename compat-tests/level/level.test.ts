@@ -9,8 +9,8 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, describe, expect, test } from 'vitest'
 import { Level } from '../../src/level.ts'
-import { brokerNode } from '../support/broker.ts'
-import { run } from '../support/process.ts'
+import { brokerNode } from '../../test/support/harness/broker.ts'
+import { run } from '../../test/support/harness/process.ts'
 
 const require = createRequire(import.meta.url)
 const folder = mkdtempSync(join(tmpdir(), 'loggerhead-level-'))

@@ -6,9 +6,9 @@ import { mkdir, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promis
 import { tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 import { onTestFinished } from 'vitest'
-import { root } from '../../test/support/source-files.ts'
+import { lastLines, launch, runOrThrow } from '../../test/support/harness/process.ts'
+import { root } from '../../test/support/harness/source-files.ts'
 import { connectArguments, ensureConnectJars } from '../support/connect-jars.ts'
-import { lastLines, launch, runOrThrow } from '../support/process.ts'
 
 export interface Guide {
   /** Runs the block of commands that contains `words`, and returns its output. */

@@ -4,11 +4,11 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import { expect, onTestFinished, test } from 'vitest'
+import { startBroker } from '../../test/support/harness/broker.ts'
+import { sleep, until } from '../../test/support/harness/process.ts'
 import { cliFor } from '../cli/command.ts'
 import { connectClient, withAdmin } from '../kafkajs/client.ts'
-import { startBroker } from '../support/broker.ts'
 import { startCluster } from '../support/cluster.ts'
-import { sleep, until } from '../support/process.ts'
 import { warmUp } from '../support/warm-up.ts'
 import { type Guide, openGuide } from './guide.ts'
 import { groupId, partitions, Shop, type Stop, topic } from './shop.ts'

@@ -5,8 +5,9 @@
  * Each transaction writes its number to all partitions. Every fourth one is aborted. So every partition must
  * have the same list of numbers, and the offsets of the copies differ from the originals.
  */
+
+import { sleep } from '../../test/support/harness/process.ts'
 import { connectClient } from '../kafkajs/client.ts'
-import { sleep } from '../support/process.ts'
 
 export const topic = 'orders'
 export const groupId = 'billing'

@@ -1,6 +1,6 @@
 /** Tests @platformatic/kafka, a client that supports only the newest versions of each request. */
 import { type CompressionAlgorithmValue, ListOffsetTimestamps } from '@platformatic/kafka'
-import { until } from '../support/process.ts'
+import { until } from '../../test/support/harness/process.ts'
 import { suite } from '../support/scenario.ts'
 import { consume, createConsumer, errorsOf, produce, withAdmin } from './client.ts'
 

@@ -5,9 +5,9 @@
 import { describe, expect, test } from 'vitest'
 import { type Random, SeededRandom } from '../../src/base/random.ts'
 import { ClusterRun } from '../../test/simulation/cluster-run.ts'
-import { isLinearizable, type Operation, type Values } from '../../test/simulation/linearizability.ts'
 import type { StoreClients } from '../../test/simulation/store-clients.ts'
-import { seed } from '../../test/support/seeds.ts'
+import { isLinearizable, type Operation, type Values } from '../../test/support/checkers/linearizability.ts'
+import { seed } from '../../test/support/harness/seeds.ts'
 import { goMissing } from '../support/go.ts'
 import { judgeByPorcupine } from './porcupine.ts'
 

@@ -6,8 +6,13 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Kafka, logLevel } from 'kafkajs'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { type Handler, JobError, openQueue, type WorkerOptions, work } from '../../src/queue.ts'
+import {
+  type BrokerKind,
+  type BrokerProcess,
+  startBroker,
+  stopAndRemove,
+} from '../../test/support/harness/broker.ts'
 import { cliFor } from '../cli/command.ts'
-import { type BrokerKind, type BrokerProcess, startBroker, stopAndRemove } from '../support/broker.ts'
 import { compare, requireSuccess } from '../support/comparison.ts'
 import { answerOfPeer, isLive } from '../support/peer-answers.ts'
 import { warmUp } from '../support/warm-up.ts'

@@ -2,9 +2,9 @@
  * Changes and reads the settings of topics, brokers, loggers, groups and client metrics. The test encodes the
  * requests itself, so that it can also send invalid ones.
  */
-import { createTopic, produce } from '../support/requests.ts'
+import { createTopic, produce } from '../../test/support/clients/requests.ts'
+import { Connection, recordBatch, Writer } from '../../test/support/clients/wire.ts'
 import { suite } from '../support/scenario.ts'
-import { Connection, recordBatch, Writer } from '../support/wire.ts'
 
 const key = { describeConfigs: 32, alterConfigs: 33, incrementalAlterConfigs: 44, listConfigResources: 74 }
 const [TOPIC, BROKER, LOGGER, METRICS, GROUP] = [2, 4, 8, 16, 32] as const

@@ -1,10 +1,10 @@
 /** Sends malformed frames, and ApiVersions requests, with which a client asks what the broker supports. */
 import { expect } from 'vitest'
-import type { Endpoint } from '../support/broker.ts'
-import { sleep } from '../support/process.ts'
-import { apiKey, createTopic, produce } from '../support/requests.ts'
+import { apiKey, createTopic, produce } from '../../test/support/clients/requests.ts'
+import { Connection, Reader, recordBatch, Writer } from '../../test/support/clients/wire.ts'
+import type { Endpoint } from '../../test/support/harness/broker.ts'
+import { sleep } from '../../test/support/harness/process.ts'
 import { suite } from '../support/scenario.ts'
-import { Connection, Reader, recordBatch, Writer } from '../support/wire.ts'
 
 async function withConnection<T>(
   { host, port }: Endpoint,

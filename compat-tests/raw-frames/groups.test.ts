@@ -2,10 +2,11 @@
  * Tests the rules of the group protocol. The test encodes each request itself, so that it can also break the
  * rules.
  */
-import type { Endpoint } from '../support/broker.ts'
-import { apiKey, commitOffset, committedOffset, createTopic } from '../support/requests.ts'
+
+import { apiKey, commitOffset, committedOffset, createTopic } from '../../test/support/clients/requests.ts'
+import { Connection, Writer } from '../../test/support/clients/wire.ts'
+import type { Endpoint } from '../../test/support/harness/broker.ts'
 import { suite } from '../support/scenario.ts'
-import { Connection, Writer } from '../support/wire.ts'
 
 interface Joined {
   errorCode: number

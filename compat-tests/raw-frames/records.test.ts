@@ -6,12 +6,25 @@ import { expect } from 'vitest'
 import { Compression } from '../../src/protocol/compression.ts'
 import { withRecords } from '../../src/protocol/record.ts'
 import { LAST_OFFSET_DELTA_AT, RECORD_COUNT_AT, stampCrc } from '../../src/protocol/record-batch.ts'
-import { recompressed } from '../../test/support/producer-batches.ts'
-import type { Endpoint } from '../support/broker.ts'
-import { until } from '../support/process.ts'
-import { apiKey, createTopic, fetch, initProducerId, listOffset, produce } from '../support/requests.ts'
+import {
+  apiKey,
+  createTopic,
+  fetch,
+  initProducerId,
+  listOffset,
+  produce,
+} from '../../test/support/clients/requests.ts'
+import {
+  type BatchOptions,
+  Connection,
+  readBatches,
+  recordBatch,
+  Writer,
+} from '../../test/support/clients/wire.ts'
+import { recompressed } from '../../test/support/fixtures/producer-batches.ts'
+import type { Endpoint } from '../../test/support/harness/broker.ts'
+import { until } from '../../test/support/harness/process.ts'
 import { suite } from '../support/scenario.ts'
-import { type BatchOptions, Connection, readBatches, recordBatch, Writer } from '../support/wire.ts'
 
 async function withTopic<T>(
   scene: Endpoint & { name(): string },

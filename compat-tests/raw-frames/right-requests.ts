@@ -20,8 +20,8 @@ import {
 } from '../../src/protocol/messages/index.ts'
 import { buildBatch } from '../../src/protocol/record.ts'
 import { ZERO_UUID } from '../../src/protocol/schema.ts'
+import { until } from '../../test/support/harness/process.ts'
 import { type Body, Caller } from '../support/answers.ts'
-import { until } from '../support/process.ts'
 import type { Scene } from '../support/scenario.ts'
 
 /**

@@ -14,9 +14,9 @@ import {
   ControlType,
 } from '../../src/protocol/record-control.ts'
 import type { RecordInput } from '../../src/protocol/record-writer.ts'
-import { recompressed } from '../../test/support/producer-batches.ts'
-import { ensureKafkaJars, javaArguments } from '../support/kafka-jars.ts'
-import { run } from '../support/process.ts'
+import { recompressed } from '../../test/support/fixtures/producer-batches.ts'
+import { ensureKafkaJars, javaArguments } from '../../test/support/harness/kafka-jars.ts'
+import { run } from '../../test/support/harness/process.ts'
 
 const NOW = 1_700_000_000_000
 const random = new SeededRandom(20_251)

@@ -1,9 +1,9 @@
 /** Reads and writes the records of the topic in which a registry keeps its state. */
 import { readRecords } from '../../src/protocol/record.ts'
 import { batchBytesOf, lastOffsetOf } from '../../src/protocol/record-batch.ts'
-import type { Endpoint } from '../support/broker.ts'
-import { createTopic, fetch, produce } from '../support/requests.ts'
-import { Connection, recordBatch } from '../support/wire.ts'
+import { createTopic, fetch, produce } from '../../test/support/clients/requests.ts'
+import { Connection, recordBatch } from '../../test/support/clients/wire.ts'
+import type { Endpoint } from '../../test/support/harness/broker.ts'
 
 export type StoredRecord = [key: string, value: string | null]
 

@@ -2,11 +2,11 @@
 import { CreateTopics } from '../../src/protocol/messages/create-topics.ts'
 import { readRecords } from '../../src/protocol/record.ts'
 import { batchBytesOf } from '../../src/protocol/record-batch.ts'
-import type { Endpoint } from '../support/broker.ts'
+import { fetch as fetchBatches } from '../../test/support/clients/requests.ts'
+import { Connection } from '../../test/support/clients/wire.ts'
+import type { Endpoint } from '../../test/support/harness/broker.ts'
+import { until } from '../../test/support/harness/process.ts'
 import { ask, partitionsOf } from '../support/cluster.ts'
-import { until } from '../support/process.ts'
-import { fetch as fetchBatches } from '../support/requests.ts'
-import { Connection } from '../support/wire.ts'
 import { GIVEN_TIMES_END_MS } from './comparable.ts'
 
 export interface Stage {

@@ -4,9 +4,9 @@
  * Apache Kafka are both stopped and started again. Loggerhead is also killed and started again.
  */
 import { expect } from 'vitest'
-import { type BrokerKind, type BrokerProcess, startBroker } from '../support/broker.ts'
+import { type BrokerKind, type BrokerProcess, startBroker } from '../../test/support/harness/broker.ts'
+import { launchLines, sleep, until } from '../../test/support/harness/process.ts'
 import { goMissing, goProgram } from '../support/go.ts'
-import { launchLines, sleep, until } from '../support/process.ts'
 import type { Command } from '../support/programs.ts'
 import { ensurePython, pythonMissing, pythonProgram } from '../support/python.ts'
 import { suite } from '../support/scenario.ts'

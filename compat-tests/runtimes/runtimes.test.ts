@@ -12,9 +12,9 @@ import { Kafka, type KafkaConfig } from 'kafkajs'
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { currentBuild } from '../../scripts/current-build.mjs'
 import { installLocked } from '../../scripts/install-locked.mjs'
-import { certificatePath, certificateText } from '../../test/support/certificates.ts'
-import { isServing } from '../support/broker.ts'
-import { freePort, freePorts, launch, run, runOrThrow, until } from '../support/process.ts'
+import { certificatePath, certificateText } from '../../test/support/fixtures/certificates.ts'
+import { isServing } from '../../test/support/harness/broker.ts'
+import { freePort, freePorts, launch, run, runOrThrow, until } from '../../test/support/harness/process.ts'
 
 const here = import.meta.dirname
 const command = join(here, '..', '..', 'bin', 'loggerhead.js')

@@ -6,7 +6,7 @@ import { spawnSync } from 'node:child_process'
 import { createSign, generateKeyPairSync, type KeyObject, randomUUID } from 'node:crypto'
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { runOrThrow } from '../support/process.ts'
+import { runOrThrow } from '../../test/support/harness/process.ts'
 
 const { stdout = '' } = spawnSync('openssl', ['version'], { encoding: 'utf8' })
 

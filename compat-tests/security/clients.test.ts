@@ -3,7 +3,7 @@
  * The clients must get the same answers. The short form has four clients, and some of the ways.
  */
 import { beforeAll, describe, expect, test } from 'vitest'
-import type { BrokerKind } from '../support/broker.ts'
+import type { BrokerKind } from '../../test/support/harness/broker.ts'
 import { compare, requireSuccess } from '../support/comparison.ts'
 import { answerOfPeer } from '../support/peer-answers.ts'
 import { opensslMissing } from './authority.ts'

@@ -5,8 +5,8 @@
 import { readFile } from 'node:fs/promises'
 import { Admin, Consumer, Producer, stringDeserializers, stringSerializers } from '@platformatic/kafka'
 import kafkajs, { type SASLOptions } from 'kafkajs'
+import { until } from '../../test/support/harness/process.ts'
 import { complaint, kcat, kcatOrThrow } from '../kcat/client.ts'
-import { until } from '../support/process.ts'
 import type { Case } from './cases.ts'
 
 /** The result of a client: the values that it has read, or the error that it got. */

@@ -10,8 +10,8 @@ import {
   DescribeConfigs,
   Metadata,
 } from '../../src/protocol/messages/index.ts'
+import { until } from '../../test/support/harness/process.ts'
 import type { Body, Caller } from '../support/answers.ts'
-import { until } from '../support/process.ts'
 import { addRules, type Binding, type SecuredScene, securedSuite } from './secured-scenario.ts'
 
 const sets = 150

@@ -1,8 +1,8 @@
 /** Provides a valid request for each API of share groups. Each request is about a new group. */
 import { AlterShareGroupOffsets, ShareFetch, ShareGroupHeartbeat } from '../../src/protocol/messages/index.ts'
+import { until } from '../../test/support/harness/process.ts'
 import type { rightRequests, Stage } from '../raw-frames/right-requests.ts'
 import { outline } from '../support/answers.ts'
-import { until } from '../support/process.ts'
 
 const offsetsOf = ({ topic }: Stage) => [
   { topicName: topic, partitions: [{ partitionIndex: 0, startOffset: 0 }] },

@@ -1,8 +1,8 @@
 /** Manages access rules and users with Kafka's tools, and checks that they take effect. */
 import kafkajs from 'kafkajs'
 import { expect } from 'vitest'
-import type { Tool } from '../support/kafka-jars.ts'
-import { until } from '../support/process.ts'
+import type { Tool } from '../../test/support/harness/kafka-jars.ts'
+import { until } from '../../test/support/harness/process.ts'
 import { runTool } from '../support/tool-machine.ts'
 import { type SecuredScene, securedSuite } from './secured-scenario.ts'
 

@@ -17,8 +17,8 @@ import {
 import { type BatchOptions, type BatchRecord, buildBatch, readRecords } from '../../src/protocol/record.ts'
 import { batchPositions, isControl } from '../../src/protocol/record-batch.ts'
 import type { RecordInput } from '../../src/protocol/record-writer.ts'
+import { until } from '../../test/support/harness/process.ts'
 import { type Admin, nameOf } from '../group-protocols/admin.ts'
-import { until } from '../support/process.ts'
 import { Member } from './raw-member.ts'
 
 export interface QueueOptions {

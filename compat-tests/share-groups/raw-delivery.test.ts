@@ -4,10 +4,10 @@
  * members of the group, because the leader does not ask for that.
  */
 import { DeleteRecords } from '../../src/protocol/messages/index.ts'
+import type { BrokerProcess } from '../../test/support/harness/broker.ts'
+import { sleep, until } from '../../test/support/harness/process.ts'
 import { Admin } from '../group-protocols/admin.ts'
 import { groupSuite } from '../group-protocols/suite.ts'
-import type { BrokerProcess } from '../support/broker.ts'
-import { sleep, until } from '../support/process.ts'
 import { warmUp } from '../support/warm-up.ts'
 import {
   createDeadLetters,

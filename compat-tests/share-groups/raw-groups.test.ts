@@ -3,11 +3,11 @@
  * stored state. The properties of a result are evaluated in their order, so each result reads as a story.
  */
 import * as apis from '../../src/protocol/messages/index.ts'
+import { until } from '../../test/support/harness/process.ts'
 import { type Admin, nameOf } from '../group-protocols/admin.ts'
 import { ClassicConsumer, Consumer, counted, StreamsThread } from '../group-protocols/raw-members.ts'
 import { commit, committed, deleteOffset, outsider } from '../group-protocols/raw-offsets.ts'
 import { groupSuite } from '../group-protocols/suite.ts'
-import { until } from '../support/process.ts'
 import { alterOffset, createQueue, deleteOffsets, describeGroup, lag, offsets } from './queue.ts'
 import { Member } from './raw-member.ts'
 import { Worker } from './raw-worker.ts'

@@ -5,9 +5,9 @@
  */
 import { ShareGroupHeartbeat } from '../../src/protocol/messages/index.ts'
 import type { DecodedResponseOf, EncodableRequestOf } from '../../src/protocol/schema.ts'
+import { until } from '../../test/support/harness/process.ts'
 import { type Admin, nameOf } from '../group-protocols/admin.ts'
 import { counted } from '../group-protocols/raw-members.ts'
-import { until } from '../support/process.ts'
 
 type Request = Partial<EncodableRequestOf<typeof ShareGroupHeartbeat>>
 

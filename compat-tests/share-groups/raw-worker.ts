@@ -9,9 +9,9 @@
 import { ShareAcknowledge, ShareFetch } from '../../src/protocol/messages/index.ts'
 import { baseOffsetOf, batchPositions, lastOffsetOf } from '../../src/protocol/record-batch.ts'
 import type { DecodedResponseOf, EncodableRequestOf } from '../../src/protocol/schema.ts'
-import { RawClient } from '../../test/support/raw-client.ts'
+import { RawClient } from '../../test/support/clients/raw-client.ts'
+import { sleep, until } from '../../test/support/harness/process.ts'
 import { type Admin, nameOf } from '../group-protocols/admin.ts'
-import { sleep, until } from '../support/process.ts'
 import { recordsIn } from './queue.ts'
 
 export interface Fetching extends Partial<EncodableRequestOf<typeof ShareFetch>> {

@@ -1,9 +1,10 @@
 /** Runs Apache Kafka's tools on share groups. */
+
+import { ensureKafkaJars, javaArguments } from '../../test/support/harness/kafka-jars.ts'
+import { runOrThrow } from '../../test/support/harness/process.ts'
 import type { Admin } from '../group-protocols/admin.ts'
 import { groupSuite } from '../group-protocols/suite.ts'
 import { runner } from '../group-protocols/tool-runner.ts'
-import { ensureKafkaJars, javaArguments } from '../support/kafka-jars.ts'
-import { runOrThrow } from '../support/process.ts'
 import { createQueue, lag, offsets } from './queue.ts'
 import { Member } from './raw-member.ts'
 import { Worker } from './raw-worker.ts'

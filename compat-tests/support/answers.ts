@@ -10,8 +10,8 @@ import { decodeFrom, encode } from '../../src/protocol/codec.ts'
 import { readResponseHeader } from '../../src/protocol/header.ts'
 import { Reader } from '../../src/protocol/reader.ts'
 import { type AnyApi, type Fields, hasVersion } from '../../src/protocol/schema.ts'
-import type { Endpoint } from './broker.ts'
-import { Connection, Writer } from './wire.ts'
+import { Connection, Writer } from '../../test/support/clients/wire.ts'
+import type { Endpoint } from '../../test/support/harness/broker.ts'
 
 export type Body = Readonly<Record<string, unknown>>
 

@@ -1,7 +1,7 @@
 /** Prepares the build of an earlier commit. It needs the history of the repository. */
 import { mkdir } from 'node:fs/promises'
 import { fileURLToPath } from 'node:url'
-import { runOrThrow } from './process.ts'
+import { runOrThrow } from '../../test/support/harness/process.ts'
 
 const repository = fileURLToPath(new URL('../..', import.meta.url))
 

@@ -7,7 +7,7 @@
  * Kafka, and the results must be equal, as in `scenario.ts`.
  */
 import { afterAll, beforeAll, describe, test } from 'vitest'
-import type { BrokerKind } from './broker.ts'
+import type { BrokerKind } from '../../test/support/harness/broker.ts'
 import { type Cluster, startCluster } from './cluster.ts'
 import { compare, requireSuccess } from './comparison.ts'
 

@@ -5,9 +5,14 @@
 import { CreateTopics } from '../../src/protocol/messages/create-topics.ts'
 import { Metadata } from '../../src/protocol/messages/metadata.ts'
 import { type Api, type Decoded, type Encodable, type Fields, ZERO_UUID } from '../../src/protocol/schema.ts'
-import { RawClient } from '../../test/support/raw-client.ts'
-import { type BrokerKind, type BrokerProcess, createBroker, type Endpoint } from './broker.ts'
-import { freePort, until } from './process.ts'
+import { RawClient } from '../../test/support/clients/raw-client.ts'
+import {
+  type BrokerKind,
+  type BrokerProcess,
+  createBroker,
+  type Endpoint,
+} from '../../test/support/harness/broker.ts'
+import { freePort, until } from '../../test/support/harness/process.ts'
 
 const nodeIds = [1, 2, 3] as const
 

@@ -4,8 +4,8 @@
  * error too, so that the list stays correct.
  */
 import { expect } from 'vitest'
+import type { BrokerKind } from '../../test/support/harness/broker.ts'
 import { type Difference, differences } from '../differences.ts'
-import type { BrokerKind } from './broker.ts'
 
 /** Returns the results of a scenario. Throws if it has failed against one of the brokers. */
 export function requireSuccess(

@@ -1,8 +1,8 @@
 /** Installs programs that the tests need from conda-forge, into the cache folder. */
 import { spawnSync } from 'node:child_process'
 import { delimiter, join } from 'node:path'
-import { cacheFolder, ensureCached } from './cache-folder.ts'
-import { runOrThrow } from './process.ts'
+import { cacheFolder, ensureCached } from '../../test/support/harness/cache-folder.ts'
+import { runOrThrow } from '../../test/support/harness/process.ts'
 
 /**
  * Puts a program on the PATH, unless it is there. It comes from a package of conda-forge, which is given as

@@ -2,8 +2,8 @@
  * Provides Kafka Connect with its file connectors and MirrorMaker 2. They have a version of their own: the
  * connectors of Apache Kafka 4.4.0 could not be downloaded with Maven, and older ones do not run on its jars.
  */
-import { classpath, ensureKafkaJars, javaArguments } from './kafka-jars.ts'
-import { ensureJars, type JarSet, jarPath } from './maven-jars.ts'
+import { classpath, ensureKafkaJars, javaArguments } from '../../test/support/harness/kafka-jars.ts'
+import { ensureJars, type JarSet, jarPath } from '../../test/support/harness/maven-jars.ts'
 
 const connectVersion = '4.3.0'
 

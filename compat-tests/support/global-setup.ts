@@ -1,6 +1,6 @@
 /** Starts the Apache Kafka that all live suites share, because a start takes many seconds. */
 import type { TestProject } from 'vitest/node'
-import { startBroker, stopAndRemove } from './broker.ts'
+import { startBroker, stopAndRemove } from '../../test/support/harness/broker.ts'
 import type {} from './scenario.ts'
 import { warmUp } from './warm-up.ts'
 

@@ -4,8 +4,8 @@
  * JSON for each scenario. Each test reads the line of its own scenario.
  */
 import { expect } from 'vitest'
-import type { BrokerKind, Endpoint } from './broker.ts'
-import { runOrThrow } from './process.ts'
+import type { BrokerKind, Endpoint } from '../../test/support/harness/broker.ts'
+import { runOrThrow } from '../../test/support/harness/process.ts'
 import { suite } from './scenario.ts'
 import { storedCodecs } from './stored-codecs.ts'
 

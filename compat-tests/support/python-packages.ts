@@ -2,8 +2,8 @@
 import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { cacheFolder, ensureCached } from './cache-folder.ts'
-import { runOrThrow } from './process.ts'
+import { cacheFolder, ensureCached } from '../../test/support/harness/cache-folder.ts'
+import { runOrThrow } from '../../test/support/harness/process.ts'
 import { ensurePython } from './python.ts'
 
 /** Returns the arguments with which `env` runs a Python that has the packages of a requirements file. */

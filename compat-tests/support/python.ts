@@ -8,8 +8,8 @@ import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { cacheFolder, ensureCached } from './cache-folder.ts'
-import { runOrThrow } from './process.ts'
+import { cacheFolder, ensureCached } from '../../test/support/harness/cache-folder.ts'
+import { runOrThrow } from '../../test/support/harness/process.ts'
 
 const folder = fileURLToPath(new URL('../python', import.meta.url))
 const requirements = join(folder, 'requirements.txt')

@@ -10,7 +10,13 @@
  * find the others, and must get the same answers as from a single broker.
  */
 import { afterAll, beforeAll, describe, inject, test } from 'vitest'
-import { type BrokerKind, type BrokerProcess, type Endpoint, startBroker, stopAndRemove } from './broker.ts'
+import {
+  type BrokerKind,
+  type BrokerProcess,
+  type Endpoint,
+  startBroker,
+  stopAndRemove,
+} from '../../test/support/harness/broker.ts'
 import { startCluster } from './cluster.ts'
 import { compare, requireSuccess } from './comparison.ts'
 import { answerOfPeer } from './peer-answers.ts'

@@ -1,7 +1,7 @@
-import type { Endpoint } from './broker.ts'
+import { fetch } from '../../test/support/clients/requests.ts'
+import { Connection } from '../../test/support/clients/wire.ts'
+import type { Endpoint } from '../../test/support/harness/broker.ts'
 import { leaderOf } from './cluster.ts'
-import { fetch } from './requests.ts'
-import { Connection } from './wire.ts'
 
 const names = ['none', 'gzip', 'snappy', 'lz4', 'zstd']
 

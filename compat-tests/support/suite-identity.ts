@@ -10,8 +10,8 @@ import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import { listFiles, root, SourceFile } from '../../test/support/source-files.ts'
-import { kafkaVersion } from './kafka-jars.ts'
+import { kafkaVersion } from '../../test/support/harness/kafka-jars.ts'
+import { listFiles, root, SourceFile } from '../../test/support/harness/source-files.ts'
 
 export interface SuiteIdentity {
   readonly hash: string
@@ -21,7 +21,7 @@ export interface SuiteIdentity {
 
 /** Files that cannot change what a peer answers. */
 const neutral =
-  /^compat-tests\/(?:(?:[\w-]+\/)?differences|support\/(?:cache-folder|peer-answers|process|recordings))\.ts$/
+  /\/(?:differences|support\/(?:peer-answers|recordings|harness\/(?:cache-folder|process)))\.ts$/
 
 const read = (path: string) => readFileSync(join(root, path), 'utf8')
 const sources = new Map<string, SourceFile>()

@@ -3,7 +3,7 @@
  * `kcat/kcat.test.ts`.
  */
 import { matchesGlob } from 'node:path'
-import { listFiles } from '../../test/support/source-files.ts'
+import { listFiles } from '../../test/support/harness/source-files.ts'
 import { sourcesOf } from './suite-identity.ts'
 
 export const suites = listFiles('compat-tests')

@@ -6,8 +6,13 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { ensureKafkaJars, javaArguments, type Tool, toolClasses } from './kafka-jars.ts'
-import { type Finished, lastLines, launchLines, type RunOptions } from './process.ts'
+import {
+  ensureKafkaJars,
+  javaArguments,
+  type Tool,
+  toolClasses,
+} from '../../test/support/harness/kafka-jars.ts'
+import { type Finished, lastLines, launchLines, type RunOptions } from '../../test/support/harness/process.ts'
 
 const program = fileURLToPath(new URL('Tools.java', import.meta.url))
 

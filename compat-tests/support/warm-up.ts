@@ -1,7 +1,7 @@
-import type { Endpoint } from './broker.ts'
-import { until } from './process.ts'
-import { committedOffset, findCoordinator } from './requests.ts'
-import { Connection } from './wire.ts'
+import { committedOffset, findCoordinator } from '../../test/support/clients/requests.ts'
+import { Connection } from '../../test/support/clients/wire.ts'
+import type { Endpoint } from '../../test/support/harness/broker.ts'
+import { until } from '../../test/support/harness/process.ts'
 
 /**
  * Waits until a broker can serve consumer groups. Apache Kafka creates the topic `__consumer_offsets` when it

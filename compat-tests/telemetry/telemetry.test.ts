@@ -8,12 +8,23 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { readPrometheusText } from '../../test/support/prometheus-text.ts'
-import { type BrokerKind, type BrokerProcess, brokerKinds, startBroker } from '../support/broker.ts'
-import { classpath, ensureKafkaJars, javaArguments, kafkaTool, kafkaVersion } from '../support/kafka-jars.ts'
+import { readPrometheusText } from '../../test/support/checkers/prometheus-text.ts'
+import { Connection, Writer } from '../../test/support/clients/wire.ts'
+import {
+  type BrokerKind,
+  type BrokerProcess,
+  brokerKinds,
+  startBroker,
+} from '../../test/support/harness/broker.ts'
+import {
+  classpath,
+  ensureKafkaJars,
+  javaArguments,
+  kafkaTool,
+  kafkaVersion,
+} from '../../test/support/harness/kafka-jars.ts'
+import { freePort, runOrThrow } from '../../test/support/harness/process.ts'
 import { answerOfPeer, expectAnswerOf, isLive } from '../support/peer-answers.ts'
-import { freePort, runOrThrow } from '../support/process.ts'
-import { Connection, Writer } from '../support/wire.ts'
 
 const GET_SUBSCRIPTIONS = 71
 const PUSH = 72

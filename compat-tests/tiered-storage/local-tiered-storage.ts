@@ -3,8 +3,8 @@
  * the test fixtures of `kafka-storage`, which Maven downloads once into the user's cache folder.
  */
 import { join } from 'node:path'
-import { cacheFolder, ensureCached } from '../support/cache-folder.ts'
-import { runOrThrow } from '../support/process.ts'
+import { cacheFolder, ensureCached } from '../../test/support/harness/cache-folder.ts'
+import { runOrThrow } from '../../test/support/harness/process.ts'
 
 /** Returns the settings with which a single node of this version of Apache Kafka tiers into a folder. */
 export async function localTieredStorage(version: string, folder: string): Promise<Record<string, string>> {

@@ -3,8 +3,8 @@ import { mkdir, mkdtemp } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { type BrokerKind, type BrokerProcess, startBroker } from '../support/broker.ts'
-import { kafkaVersion } from '../support/kafka-jars.ts'
+import { type BrokerKind, type BrokerProcess, startBroker } from '../../test/support/harness/broker.ts'
+import { kafkaVersion } from '../../test/support/harness/kafka-jars.ts'
 import { localTieredStorage } from './local-tiered-storage.ts'
 
 export interface TieredBroker extends BrokerProcess {

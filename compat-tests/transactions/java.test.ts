@@ -1,6 +1,6 @@
 /** Runs the scenarios of the Java client with transactions. */
 import { fileURLToPath } from 'node:url'
-import { ensureKafkaJars, javaArguments } from '../support/kafka-jars.ts'
+import { ensureKafkaJars, javaArguments } from '../../test/support/harness/kafka-jars.ts'
 import { Program } from '../support/programs.ts'
 import { suite } from '../support/scenario.ts'
 

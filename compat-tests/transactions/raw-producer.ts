@@ -15,11 +15,16 @@ import { ListOffsets } from '../../src/protocol/messages/list-offsets.ts'
 import { Metadata } from '../../src/protocol/messages/metadata.ts'
 import { Produce } from '../../src/protocol/messages/produce.ts'
 import { TxnOffsetCommit } from '../../src/protocol/messages/txn-offset-commit.ts'
-import { RawClient } from '../../test/support/raw-client.ts'
-import { until } from '../support/process.ts'
-import { createTopic as createTopicOn } from '../support/requests.ts'
+import { RawClient } from '../../test/support/clients/raw-client.ts'
+import { createTopic as createTopicOn } from '../../test/support/clients/requests.ts'
+import {
+  Connection,
+  type ProducerIdentity,
+  readBatches,
+  recordBatch,
+} from '../../test/support/clients/wire.ts'
+import { until } from '../../test/support/harness/process.ts'
 import type { Scene } from '../support/scenario.ts'
-import { Connection, type ProducerIdentity, readBatches, recordBatch } from '../support/wire.ts'
 
 /** Versions of the requests of a transaction. */
 export interface Versions {

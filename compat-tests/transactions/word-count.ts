@@ -7,10 +7,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect } from 'vitest'
+import { ensureKafkaJars, javaArguments, kafkaVersion } from '../../test/support/harness/kafka-jars.ts'
+import { ensureJars, type JarSet, jarPath } from '../../test/support/harness/maven-jars.ts'
+import { type Launched, lastLines, launchLines, sleep, until } from '../../test/support/harness/process.ts'
 import { type Client, connectClient, createTopic, withProducer } from '../kafkajs/client.ts'
-import { ensureKafkaJars, javaArguments, kafkaVersion } from '../support/kafka-jars.ts'
-import { ensureJars, type JarSet, jarPath } from '../support/maven-jars.ts'
-import { type Launched, lastLines, launchLines, sleep, until } from '../support/process.ts'
 
 const program = fileURLToPath(new URL('WordCount.java', import.meta.url))
 const streams: JarSet = {

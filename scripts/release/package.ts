@@ -52,7 +52,7 @@ function loadEverything(cwd: string): void {
     (hasCommonjs ? ['import', 'require'] : ['import']).map(load => ['--eval', `${load}('${specifier}')`]),
   )
   for (const args of [...ways, ['node_modules/loggerhead/bin/loggerhead.js', '--version']]) {
-    // `loggerhead/vitest` loads only inside vitest, where test/package.test.ts tries it.
+    // `loggerhead/vitest` loads only inside vitest, where test/repository/package.test.ts tries it.
     if (!args[1]!.includes('/vitest')) outputOf(process.execPath, args, { cwd })
     for (const node of oldNodes) {
       const { stderr, error } = spawnSync(node, args, { cwd, encoding: 'utf8' })

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { copyFolder } from '../../test/support/copied-folder.ts'
-import { damageFile } from '../../test/support/file-damages.ts'
+import { copyFolder } from '../../test/support/fixtures/copied-folder.ts'
+import { damageFile } from '../../test/support/fixtures/file-damages.ts'
 import {
   append,
   cleanerOf,
@@ -10,7 +10,7 @@ import {
   ROOT,
   readAll,
   rollWith,
-} from '../../test/support/one-log.ts'
+} from '../../test/support/fixtures/one-log.ts'
 import { readWhole, replaceFile } from '../base/disk.ts'
 import { silentLogger } from '../base/logger.ts'
 import { MemoryDisk } from '../base/memory/memory-disk.ts'

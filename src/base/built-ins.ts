@@ -3,7 +3,7 @@
  *
  * Test runners such as jest run a broker in a separate realm, with its own `Error`, `Promise` and `Object`.
  * Objects that Node creates belong to another realm, so `instanceof` returns false for them.
- * test/architecture.test.ts forbids `instanceof` with built-in classes.
+ * test/repository/architecture.test.ts forbids `instanceof` with built-in classes.
  */
 
 /** Recognizes errors without a stack too. Bun's errors of asynchronous calls have none. */

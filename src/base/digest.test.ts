@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../test/support/manual-clock.ts'
+import { ManualClock } from '../../test/support/fakes/manual-clock.ts'
 import { Digest } from './digest.ts'
 
 test('reports the first event at once, and counts all of a flood in one bounded line', async () => {

@@ -5,9 +5,8 @@
  */
 
 import { describe, expect, test } from 'vitest'
-import { restoreSnapshot, takeSnapshot } from '../../test/simulation/operator.ts'
-import { BackupWitness } from '../../test/support/backup-witness.ts'
-import { SimulatedCluster } from '../../test/support/simulated-cluster.ts'
+import { BackupWitness } from '../../test/support/checkers/backup-witness.ts'
+import { SimulatedCluster } from '../../test/support/fixtures/simulated-cluster.ts'
 import {
   backUpHost,
   drawOwnNumbers,
@@ -16,7 +15,8 @@ import {
   recoverPartitions,
   restoreHost,
   snapshotOf,
-} from '../../test/support/simulated-restore.ts'
+} from '../../test/support/fixtures/simulated-restore.ts'
+import { restoreSnapshot, takeSnapshot } from '../../test/support/harness/simulation/operator.ts'
 import { findEnds } from '../backup/append-pauses.ts'
 import { findMoment } from '../backup/consistent-cut.ts'
 import { CUT_FILE, PIN_MS, REQUEST_FILE } from '../backup/cut-files.ts'

@@ -1,6 +1,7 @@
 import { mkdir, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { beforeEach, describe, expect, test, vi } from 'vitest'
+import { RawClient } from '../../test/support/clients/raw-client.ts'
 import {
   createTopic,
   fetchAll,
@@ -9,8 +10,7 @@ import {
   startLiveBroker,
   temporaryFolder,
   valuesOf,
-} from '../../test/support/live-broker.ts'
-import { RawClient } from '../../test/support/raw-client.ts'
+} from '../../test/support/fixtures/live-broker.ts'
 import { Partition } from '../cluster/partitions/partition.ts'
 import { GroupCoordinator } from '../coordinator/group-coordinator.ts'
 import { createBroker } from '../index.ts'

@@ -4,8 +4,8 @@
  * @module-tag system
  */
 import { expect, onTestFinished, test } from 'vitest'
-import { useInstantCrypto } from '../../test/support/instant-crypto.ts'
-import { loggedLines } from '../../test/support/logged-lines.ts'
+import { useInstantCrypto } from '../../test/support/fakes/instant-crypto.ts'
+import { loggedLines } from '../../test/support/fakes/logged-lines.ts'
 import { MemoryDisk } from '../base/memory/memory-disk.ts'
 import { nodeWorld } from '../base/node/node-world.ts'
 import { loadConfig } from '../settings/load.ts'

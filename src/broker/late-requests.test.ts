@@ -4,15 +4,15 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { interceptCalls } from '../../test/support/intercept-calls.ts'
-import { SimulatedCluster } from '../../test/support/simulated-cluster.ts'
+import { SimulatedCluster } from '../../test/support/fixtures/simulated-cluster.ts'
 import {
   committedValues,
   createTransactionTopics,
   moveLeader,
   PLACE,
   startProducer,
-} from '../../test/support/transaction-scenes.ts'
+} from '../../test/support/fixtures/transaction-steps.ts'
+import { interceptCalls } from '../../test/support/harness/intercept-calls.ts'
 import { fetchCommitted } from '../client/group-offsets.ts'
 import { PeerMethod } from '../cluster/links/peer-methods.ts'
 import { ErrorCode, KafkaError } from '../protocol/errors.ts'

@@ -3,15 +3,15 @@ import { rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { expect, test, vi } from 'vitest'
-import { contentsOf } from '../../test/support/folder-contents.ts'
+import { contentsOf } from '../../test/support/checkers/folder-contents.ts'
+import type { RawClient } from '../../test/support/clients/raw-client.ts'
 import {
   createTopic,
   fetchAll,
   produce,
   startLiveBroker,
   temporaryFolder,
-} from '../../test/support/live-broker.ts'
-import type { RawClient } from '../../test/support/raw-client.ts'
+} from '../../test/support/fixtures/live-broker.ts'
 import { LockedError } from '../base/disk.ts'
 import { MemoryDisk } from '../base/memory/memory-disk.ts'
 import { NodeClock } from '../base/node/node-clock.ts'

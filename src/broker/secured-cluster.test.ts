@@ -6,9 +6,9 @@
  */
 import { readFileSync } from 'node:fs'
 import { expect, onTestFinished, test } from 'vitest'
-import { certificatePath } from '../../test/support/certificates.ts'
-import { runCommand } from '../../test/support/command-line.ts'
-import { loggedLines } from '../../test/support/logged-lines.ts'
+import { runCommand } from '../../test/support/clients/command-line.ts'
+import { loggedLines } from '../../test/support/fakes/logged-lines.ts'
+import { certificatePath } from '../../test/support/fixtures/certificates.ts'
 import { makeDurableDirectory, parentOf, replaceFile } from '../base/disk.ts'
 import { MemoryDisk } from '../base/memory/memory-disk.ts'
 import { newCertificate } from '../base/node/authority.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { openOneNode } from '../../test/support/one-node.ts'
+import { openOneNode } from '../../test/support/fixtures/one-node.ts'
 import { MemoryDisk } from '../base/memory/memory-disk.ts'
 import { SeededRandom } from '../base/random.ts'
 import { KeySealer } from '../security/sealed-key.ts'

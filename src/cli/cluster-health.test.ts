@@ -2,10 +2,10 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { SimulatedHost } from '../../test/simulation/simulation.ts'
-import { DamagedPartition, UNCACHED } from '../../test/support/damaged-partition.ts'
-import { SimulatedCluster } from '../../test/support/simulated-cluster.ts'
-import { TIERING } from '../../test/support/tier-scene.ts'
+import { DamagedPartition, UNCACHED } from '../../test/support/fixtures/damaged-partition.ts'
+import { SimulatedCluster } from '../../test/support/fixtures/simulated-cluster.ts'
+import { TIERING } from '../../test/support/fixtures/tier-fixture.ts'
+import { SimulatedHost } from '../../test/support/harness/simulation/simulation.ts'
 import { listNodes } from '../client/cluster-nodes.ts'
 import { KafkaClient } from '../client/kafka-client.ts'
 import { buildBatch } from '../protocol/record.ts'

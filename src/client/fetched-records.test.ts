@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest'
-import { readOldMessages } from '../../test/support/kafka-log.ts'
+import { readOldMessages } from '../../test/support/fixtures/kafka-log.ts'
 import { NodeClock } from '../base/node/node-clock.ts'
 import { Inflater } from '../protocol/inflater.ts'
 import { buildBatch } from '../protocol/record.ts'

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, test } from 'vitest'
-import { startLiveBroker, temporaryFolder } from '../../test/support/live-broker.ts'
+import { startLiveBroker, temporaryFolder } from '../../test/support/fixtures/live-broker.ts'
 import { NodeClock } from '../base/node/node-clock.ts'
 import { NodeNetwork } from '../base/node/node-network.ts'
 import { NodeRandom } from '../base/node/node-random.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { SimulatedCluster } from '../../test/support/simulated-cluster.ts'
+import { SimulatedCluster } from '../../test/support/fixtures/simulated-cluster.ts'
 import { SeededRandom } from '../base/random.ts'
 import { ErrorCode } from '../protocol/errors.ts'
 import { IncrementalAlterConfigs } from '../protocol/messages/incremental-alter-configs.ts'

@@ -5,12 +5,12 @@
  * @module-tag system
  */
 import { describe, expect, test } from 'vitest'
-import { slowDown } from '../../test/simulation/slow-links.ts'
-import { copyFolder } from '../../test/support/copied-folder.ts'
-import { contentsOf } from '../../test/support/folder-contents.ts'
+import { contentsOf } from '../../test/support/checkers/folder-contents.ts'
+import { copyFolder } from '../../test/support/fixtures/copied-folder.ts'
+import { SimulatedCluster } from '../../test/support/fixtures/simulated-cluster.ts'
+import { backUpHost } from '../../test/support/fixtures/simulated-restore.ts'
+import { slowDown } from '../../test/support/harness/simulation/slow-links.ts'
 import { BRIDGE_BUILD, NEXT_BUILD, OBSOLETE_BUILD } from '../../test/support/other-builds.ts'
-import { SimulatedCluster } from '../../test/support/simulated-cluster.ts'
-import { backUpHost } from '../../test/support/simulated-restore.ts'
 import type { World } from '../base/world.ts'
 import { raiseFeature } from '../client/admin/features.ts'
 import { METADATA_TOPIC } from '../protocol/internal/topic-names.ts'

@@ -5,12 +5,12 @@
  */
 
 import { expect, test } from 'vitest'
-import { cutLog, restoreSnapshot, takeSnapshot } from '../../test/simulation/operator.ts'
 import { entriesOf } from '../../test/simulation/replica-watch.ts'
-import type { SimulatedHost } from '../../test/simulation/simulation.ts'
-import { loggedLines } from '../../test/support/logged-lines.ts'
-import { OperatedCluster } from '../../test/support/operated-cluster.ts'
-import { SimulatedCluster } from '../../test/support/simulated-cluster.ts'
+import { loggedLines } from '../../test/support/fakes/logged-lines.ts'
+import { OperatedCluster } from '../../test/support/fixtures/operated-cluster.ts'
+import { SimulatedCluster } from '../../test/support/fixtures/simulated-cluster.ts'
+import { cutLog, restoreSnapshot, takeSnapshot } from '../../test/support/harness/simulation/operator.ts'
+import type { SimulatedHost } from '../../test/support/harness/simulation/simulation.ts'
 import type { MemoryDisk } from '../base/memory/memory-disk.ts'
 import { alterConfigs } from '../client/admin/configs.ts'
 import { electLeaders } from '../client/admin/elections.ts'

@@ -4,8 +4,8 @@
  * @module-tag system
  */
 import { describe, expect, test } from 'vitest'
-import { type NodeOptions, type OneNode, openOneNode } from '../../test/support/one-node.ts'
-import { PLAIN_RULES } from '../../test/support/partition-rules.ts'
+import { PLAIN_RULES } from '../../test/support/fakes/partition-rules.ts'
+import { type NodeOptions, type OneNode, openOneNode } from '../../test/support/fixtures/one-node.ts'
 import { readWhole, replaceFile } from '../base/disk.ts'
 import { MemoryDisk } from '../base/memory/memory-disk.ts'
 import { SeededRandom } from '../base/random.ts'

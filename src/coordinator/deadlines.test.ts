@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest'
-import { ManualClock } from '../../test/support/manual-clock.ts'
+import { ManualClock } from '../../test/support/fakes/manual-clock.ts'
 import { InvariantError } from '../base/assert.ts'
 import { silentLogger } from '../base/logger.ts'
 import { SeededRandom } from '../base/random.ts'

@@ -12,8 +12,8 @@ import {
   openCoordinator,
   syncRequest,
   TOPIC_ID,
-} from '../../test/support/group-client.ts'
-import { ManualClock } from '../../test/support/manual-clock.ts'
+} from '../../test/support/clients/group-client.ts'
+import { ManualClock } from '../../test/support/fakes/manual-clock.ts'
 import { ErrorCode, KafkaError } from '../protocol/errors.ts'
 import { coordinatorPartition } from './group-coordinator.ts'
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../test/support/manual-clock.ts'
-import { MemoryCoordinatorLog } from '../../test/support/memory-coordinator-log.ts'
+import { ManualClock } from '../../test/support/fakes/manual-clock.ts'
+import { MemoryCoordinatorLog } from '../../test/support/fakes/memory-coordinator-log.ts'
 import { KafkaError } from '../protocol/errors.ts'
 import { isEnd, type KeyedRecord, type LoggedEntry } from '../protocol/logged-entry.ts'
 import { RecordWriter } from './record-writer.ts'

@@ -8,10 +8,10 @@ import {
   joinRequest,
   openCoordinator,
   syncRequest,
-} from '../../test/support/group-client.ts'
-import { MemoryCoordinatorLog } from '../../test/support/memory-coordinator-log.ts'
-import { seed } from '../../test/support/seeds.ts'
-import { changedEngine, openStateEngine } from '../../test/support/state-engine.ts'
+} from '../../test/support/clients/group-client.ts'
+import { MemoryCoordinatorLog } from '../../test/support/fakes/memory-coordinator-log.ts'
+import { changedEngine, openStateEngine } from '../../test/support/fakes/state-engine.ts'
+import { seed } from '../../test/support/harness/seeds.ts'
 import { SeededRandom } from '../base/random.ts'
 import { ErrorCode, KafkaError } from '../protocol/errors.ts'
 import type { GroupCoordinator } from './group-coordinator.ts'

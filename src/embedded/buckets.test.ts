@@ -5,8 +5,8 @@
  */
 import * as sdk from '@aws-sdk/client-s3'
 import { expect, test } from 'vitest'
-import { runCommand } from '../../test/support/command-line.ts'
-import { readPrometheusText } from '../../test/support/prometheus-text.ts'
+import { readPrometheusText } from '../../test/support/checkers/prometheus-text.ts'
+import { runCommand } from '../../test/support/clients/command-line.ts'
 import { S3_ERRORS, S3_OPERATIONS } from '../broker/faults/s3-fault.ts'
 import { createBroker, createCluster, type S3Options } from '../index.ts'
 import { OPERATIONS } from '../services/objects/s3/operations/index.ts'

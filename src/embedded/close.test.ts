@@ -11,7 +11,9 @@ test('closing leaves no socket, timer or file open, even with connected clients'
 
 /** Runs the broker in another process, which exits by itself only if the broker leaves nothing open. */
 async function runToItsEnd(): Promise<{ left: string[]; code: number | null }> {
-  const script = fileURLToPath(new URL('../../test/support/close-and-list-remains.ts', import.meta.url))
+  const script = fileURLToPath(
+    new URL('../../test/support/checkers/close-and-list-remains.ts', import.meta.url),
+  )
   const child = spawn(process.execPath, [script], { stdio: ['ignore', 'pipe', 'inherit'] })
   let output = ''
   child.stdout.on('data', (bytes: Buffer) => {

@@ -2,6 +2,8 @@ import { truncate } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
+import { commit, joinGroup } from '../../test/support/clients/orders-group.ts'
+import { rawTransactions } from '../../test/support/clients/raw-transactions.ts'
 import {
   createTopic,
   fetchAll,
@@ -9,9 +11,7 @@ import {
   produce,
   startLiveBroker,
   temporaryFolder,
-} from '../../test/support/live-broker.ts'
-import { commit, joinGroup } from '../../test/support/orders-group.ts'
-import { rawTransactions } from '../../test/support/raw-transactions.ts'
+} from '../../test/support/fixtures/live-broker.ts'
 import { MemoryDisk } from '../base/memory/memory-disk.ts'
 import { createBroker, type ReadOptions } from '../index.ts'
 import { ErrorCode } from '../protocol/errors.ts'

@@ -2,7 +2,7 @@
  * @module-tag system
  */
 import { afterEach, describe, expect, test } from 'vitest'
-import { temporaryFolder } from '../../test/support/live-broker.ts'
+import { temporaryFolder } from '../../test/support/fixtures/live-broker.ts'
 import { silentLogger } from '../base/logger.ts'
 import { MemoryDisk } from '../base/memory/memory-disk.ts'
 import { nodeWorld } from '../base/node/node-world.ts'

@@ -1,7 +1,7 @@
 /** Tests the event bus of embedded brokers and clusters, and its helpers. */
 import { setTimeout } from 'node:timers/promises'
 import { expect, expectTypeOf, test } from 'vitest'
-import { openLiveSink } from '../../test/support/live-sink.ts'
+import { openLiveSink } from '../../test/support/fakes/live-sink.ts'
 import { createBroker, createCluster } from '../index.ts'
 import type { DescribedMirror } from '../services/bus/mirror/definition.ts'
 import type { Attempt, SpecInput, Status, SubscriptionView } from '../services/bus/push/schemas.ts'

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
-import { ConsumerMember, StreamsMember, testClientFor } from '../../test/support/heartbeat-member.ts'
-import { fetchOnce, startLiveBroker } from '../../test/support/live-broker.ts'
-import { commit, joinGroup } from '../../test/support/orders-group.ts'
+import { ConsumerMember, StreamsMember, testClientFor } from '../../test/support/clients/heartbeat-member.ts'
+import { commit, joinGroup } from '../../test/support/clients/orders-group.ts'
+import { fetchOnce, startLiveBroker } from '../../test/support/fixtures/live-broker.ts'
 
 /** A wait with these options looks once. */
 const NOW = { timeoutMs: 0 }

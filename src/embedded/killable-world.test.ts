@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest'
-import { temporaryFolder } from '../../test/support/live-broker.ts'
-import { NameServer } from '../../test/support/name-server.ts'
+import { NameServer } from '../../test/support/fakes/name-server.ts'
+import { temporaryFolder } from '../../test/support/fixtures/live-broker.ts'
 import { readIfExists } from '../base/disk.ts'
 import { MemoryDisk } from '../base/memory/memory-disk.ts'
 import { nodeWorld } from '../base/node/node-world.ts'

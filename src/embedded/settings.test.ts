@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { startLiveBroker } from '../../test/support/live-broker.ts'
+import { startLiveBroker } from '../../test/support/fixtures/live-broker.ts'
 import type { BrokerOptions } from '../index.ts'
 
 /**

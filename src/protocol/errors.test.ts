@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { kafkaErrors } from '../../test/support/kafka-reference.ts'
+import { kafkaErrors } from '../../test/support/fixtures/kafka-reference.ts'
 import { errorCodeOf } from './error-code-of.ts'
 import { ErrorCode, type ErrorName, errorName, isRetriable, KafkaError } from './errors.ts'
 import { DecodeError } from './reader.ts'

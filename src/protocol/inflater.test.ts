@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest'
-import { batchOfHeaders } from '../../test/support/dense-batches.ts'
-import { ManualClock } from '../../test/support/manual-clock.ts'
+import { ManualClock } from '../../test/support/fakes/manual-clock.ts'
+import { batchOfHeaders } from '../../test/support/fixtures/dense-batches.ts'
 import { Compression, compress } from './compression.ts'
 import { Inflater } from './inflater.ts'
 

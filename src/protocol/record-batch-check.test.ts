@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { namedBatchVectors } from '../../test/support/batch-vectors.ts'
+import { namedBatchVectors } from '../../test/support/fixtures/batch-vectors.ts'
 import { SeededRandom } from '../base/random.ts'
 import { decompress } from './compression.ts'
 import { type ErrorName, InvalidRecordsError, KafkaError } from './errors.ts'

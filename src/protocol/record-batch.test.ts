@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { batchVectors, namedBatchVectors } from '../../test/support/batch-vectors.ts'
+import { batchVectors, namedBatchVectors } from '../../test/support/fixtures/batch-vectors.ts'
 import { Compression } from './compression.ts'
 import { buildBatch } from './record.ts'
 import * as batch from './record-batch.ts'

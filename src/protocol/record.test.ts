@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { namedBatchVectors, type VectorRecord } from '../../test/support/batch-vectors.ts'
-import { recompressed } from '../../test/support/producer-batches.ts'
+import { namedBatchVectors, type VectorRecord } from '../../test/support/fixtures/batch-vectors.ts'
+import { recompressed } from '../../test/support/fixtures/producer-batches.ts'
 import { SeededRandom } from '../base/random.ts'
 import { Compression, type CompressionName } from './compression.ts'
 import { KafkaError } from './errors.ts'

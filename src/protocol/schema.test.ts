@@ -9,7 +9,7 @@ import {
   kafkaApis,
   kafkaSchemas,
   vectors,
-} from '../../test/support/kafka-reference.ts'
+} from '../../test/support/fixtures/kafka-reference.ts'
 import { allMessages, findAnyMessage } from './catalogue.ts'
 import { apis, findApi, findMessage } from './messages/index.ts'
 import { Produce } from './messages/produce.ts'

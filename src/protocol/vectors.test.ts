@@ -3,7 +3,7 @@
  * the same bytes again.
  */
 import { expect, test } from 'vitest'
-import { type Vector, vectors } from '../../test/support/kafka-reference.ts'
+import { type Vector, vectors } from '../../test/support/fixtures/kafka-reference.ts'
 import { findAnyMessage } from './catalogue.ts'
 import { decode, encode } from './codec.ts'
 import { type Json, messageFromJson, messageToJson } from './json.ts'

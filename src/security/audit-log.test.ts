@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../test/support/manual-clock.ts'
+import { ManualClock } from '../../test/support/fakes/manual-clock.ts'
 import { type LogFields, silentLogger } from '../base/logger.ts'
 import { AuditLog } from './audit-log.ts'
 

@@ -3,8 +3,8 @@
  * forgets a rule when another one is removed would be found here (CVE-2024-27309).
  */
 import { expect, test } from 'vitest'
-import { byEffort } from '../../test/support/effort.ts'
-import { seed } from '../../test/support/seeds.ts'
+import { byEffort } from '../../test/support/harness/effort.ts'
+import { seed } from '../../test/support/harness/seeds.ts'
 import { silentLogger } from '../base/logger.ts'
 import { SeededRandom } from '../base/random.ts'
 import { type Acl, Operation, PatternType, Permission, ResourceType } from './acl.ts'

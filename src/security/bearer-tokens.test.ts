@@ -1,6 +1,6 @@
 import { createLocalJWKSet, exportJWK, generateKeyPair, type JWTPayload, SignJWT, UnsecuredJWT } from 'jose'
 import { beforeAll, describe, expect, test } from 'vitest'
-import { ManualClock } from '../../test/support/manual-clock.ts'
+import { ManualClock } from '../../test/support/fakes/manual-clock.ts'
 import { type FindKey, signedTokens, type TokenRules, unsignedTokens } from './bearer-tokens.ts'
 import { TokenError } from './sasl/oauth-bearer.ts'
 

@@ -1,6 +1,6 @@
 import { exportJWK, generateKeyPair } from 'jose'
 import { beforeAll, expect, test } from 'vitest'
-import { ManualClock } from '../../test/support/manual-clock.ts'
+import { ManualClock } from '../../test/support/fakes/manual-clock.ts'
 import { type Logger, silentLogger } from '../base/logger.ts'
 import { KeySet } from './key-set.ts'
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../test/support/manual-clock.ts'
+import { ManualClock } from '../../test/support/fakes/manual-clock.ts'
 import { SeededRandom } from '../base/random.ts'
 import { Credentials, credentialFrom, ScramMechanism, saltPassword } from './credentials.ts'
 import { TooManyLoginsError } from './login-throttle.ts'

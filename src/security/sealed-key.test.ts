@@ -1,6 +1,6 @@
 import { createDecipheriv, scryptSync } from 'node:crypto'
 import { expect, test } from 'vitest'
-import { useInstantCrypto } from '../../test/support/instant-crypto.ts'
+import { useInstantCrypto } from '../../test/support/fakes/instant-crypto.ts'
 import { SeededRandom } from '../base/random.ts'
 import { KeySealer, PassphraseError } from './sealed-key.ts'
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { usersOf } from '../../test/support/users.ts'
+import { usersOf } from '../../test/support/fakes/users.ts'
 import type { HttpError } from '../base/http/http.ts'
 import { silentLogger } from '../base/logger.ts'
 import { Metadata } from '../cluster/metadata/metadata.ts'

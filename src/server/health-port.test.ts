@@ -1,9 +1,9 @@
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
-import { CONSOLE_PORT, ConsoleScene } from '../../test/support/console-scene.ts'
-import { AUTHORIZER } from '../../test/support/console-users.ts'
-import { loggedLines } from '../../test/support/logged-lines.ts'
+import { loggedLines } from '../../test/support/fakes/logged-lines.ts'
+import { CONSOLE_PORT, ConsoleScene } from '../../test/support/fixtures/console-fixture.ts'
+import { AUTHORIZER } from '../../test/support/fixtures/console-users.ts'
 import { createBroker } from '../index.ts'
 import { webConsole } from '../services/console/definition.ts'
 

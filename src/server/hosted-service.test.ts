@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest'
-import { loggedLines } from '../../test/support/logged-lines.ts'
+import { loggedLines } from '../../test/support/fakes/logged-lines.ts'
 import type { HttpResponse } from '../base/http/http.ts'
 import type { Logger } from '../base/logger.ts'
 import { MemoryDisk } from '../base/memory/memory-disk.ts'

@@ -6,10 +6,15 @@ import { createServer } from 'node:net'
 import { text } from 'node:stream/consumers'
 import type { TLSSocket } from 'node:tls'
 import { expect, test } from 'vitest'
-import { certificateText } from '../../test/support/certificates.ts'
-import { createTopic, produce, startLiveBroker, temporaryFolder } from '../../test/support/live-broker.ts'
-import { readPrometheusText } from '../../test/support/prometheus-text.ts'
-import { RawClient } from '../../test/support/raw-client.ts'
+import { readPrometheusText } from '../../test/support/checkers/prometheus-text.ts'
+import { RawClient } from '../../test/support/clients/raw-client.ts'
+import { certificateText } from '../../test/support/fixtures/certificates.ts'
+import {
+  createTopic,
+  produce,
+  startLiveBroker,
+  temporaryFolder,
+} from '../../test/support/fixtures/live-broker.ts'
 import { type LogFields, type Logger, silentLogger } from '../base/logger.ts'
 import { MemoryDisk } from '../base/memory/memory-disk.ts'
 import { nodeWorld } from '../base/node/node-world.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { signedLoginsOn } from '../../test/support/signed-logins.ts'
-import { usersOf } from '../../test/support/users.ts'
+import { signedLoginsOn } from '../../test/support/fakes/signed-logins.ts'
+import { usersOf } from '../../test/support/fakes/users.ts'
 import { Metadata } from '../cluster/metadata/metadata.ts'
 import { loadConfig } from '../settings/load.ts'
 import { sessionsOf } from './sessions.ts'

@@ -12,16 +12,16 @@ import {
   heldMemory,
   politeClients,
 } from '../../test/attack/export-fuzz.ts'
-import { casesByEffort } from '../../test/support/effort.ts'
+import { marked } from '../../test/support/clients/nfs-client.ts'
 import {
   createFileSystem,
   createVolume,
   NBD_PORT,
   NFS_PORT,
   playExports,
-} from '../../test/support/export-scene.ts'
-import { marked } from '../../test/support/nfs-client.ts'
-import { seed } from '../../test/support/seeds.ts'
+} from '../../test/support/fixtures/export-fixture.ts'
+import { casesByEffort } from '../../test/support/harness/effort.ts'
+import { seed } from '../../test/support/harness/seeds.ts'
 import { type LogFields, silentLogger } from '../base/logger.ts'
 import { SeededRandom } from '../base/random.ts'
 

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { listFiles, SourceFile } from '../../test/support/source-files.ts'
+import { listFiles, SourceFile } from '../../test/support/harness/source-files.ts'
 import { isOnlyForAuthorizer } from './authorizer-settings.ts'
 import { settingsTable } from './broker-settings.ts'
 import type { Setting } from './setting.ts'

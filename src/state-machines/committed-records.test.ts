@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { append, openOneLog, rollWith } from '../../test/support/one-log.ts'
-import { serve } from '../../test/support/one-partition.ts'
+import { append, openOneLog, rollWith } from '../../test/support/fixtures/one-log.ts'
+import { serve } from '../../test/support/fixtures/one-partition.ts'
 import { isEnd } from '../protocol/logged-entry.ts'
 import { readCommitted } from './committed-records.ts'
 

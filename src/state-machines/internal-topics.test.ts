@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { SimulatedCluster } from '../../test/support/simulated-cluster.ts'
-import { backUpHost, restoreHost } from '../../test/support/simulated-restore.ts'
+import { SimulatedCluster } from '../../test/support/fixtures/simulated-cluster.ts'
+import { backUpHost, restoreHost } from '../../test/support/fixtures/simulated-restore.ts'
 import { ConfigResource } from '../cluster/metadata/metadata.ts'
 import { ErrorCode } from '../protocol/errors.ts'
 import { CreatePartitions } from '../protocol/messages/create-partitions.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../test/support/manual-clock.ts'
+import { ManualClock } from '../../test/support/fakes/manual-clock.ts'
 import type { Partition } from '../cluster/partitions/partition.ts'
 import { PartitionReplicatedLog } from './partition-replicated-log.ts'
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { ConsoleScene } from '../../test/support/console-scene.ts'
-import { RegistryScene } from '../../test/support/registry-scene.ts'
+import { ConsoleScene } from '../../test/support/fixtures/console-fixture.ts'
+import { RegistryScene } from '../../test/support/fixtures/registry-fixture.ts'
 import { alterConfigs } from '../client/admin/configs.ts'
 import { deleteTopics, growTopics, trimPartitions } from '../client/topics.ts'
 import { ConfigResource } from '../cluster/metadata/metadata.ts'

@@ -1,8 +1,8 @@
 /** Damages each file of a store in turn. The store has all durable writes, or says that it is damaged. */
 import { describe, expect, test } from 'vitest'
-import { damageFile, damages } from '../../test/support/file-damages.ts'
-import { contentsOf } from '../../test/support/folder-contents.ts'
-import { ManualClock } from '../../test/support/manual-clock.ts'
+import { contentsOf } from '../../test/support/checkers/folder-contents.ts'
+import { ManualClock } from '../../test/support/fakes/manual-clock.ts'
+import { damageFile, damages } from '../../test/support/fixtures/file-damages.ts'
 import { MemoryDisk } from '../base/memory/memory-disk.ts'
 import { openBtree } from '../storage/btree/btree.ts'
 import { checkEngine } from '../storage/directory/engine-check.ts'

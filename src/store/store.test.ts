@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { contentsOf } from '../../test/support/folder-contents.ts'
-import { ManualClock } from '../../test/support/manual-clock.ts'
+import { contentsOf } from '../../test/support/checkers/folder-contents.ts'
+import { ManualClock } from '../../test/support/fakes/manual-clock.ts'
 import { LockedError, replaceFile } from '../base/disk.ts'
 import { MemoryDisk } from '../base/memory/memory-disk.ts'
 import { checkEngine } from '../storage/directory/engine-check.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { TierScene } from '../../test/support/tier-scene.ts'
+import { TierScene } from '../../test/support/fixtures/tier-fixture.ts'
 import { listSnapshots, readSnapshot } from './format/cluster-snapshot.ts'
 
 const settings = { 'loggerhead.remote.snapshot.interval.ms': 2_000 }

@@ -4,8 +4,8 @@
  * Invariant: it fails if a coordinator, the owner of a subscription or the leader of the schemas cannot be
  * asked. A snapshot that lacked their part would replace one that has it.
  *
- * `test/backup-kinds.test.ts` restores every kind of state from a snapshot, so a new kind cannot be
- * forgotten.
+ * `test/integration/backup-kinds.test.ts` restores every kind of state from a snapshot, so a new kind cannot
+ * be forgotten.
  */
 
 import { type Leaders, requireSuccess } from '../cluster/broker-request.ts'

@@ -5,7 +5,7 @@
  * than before the first attack. The event loop is never blocked for more than 200 ms. Another client, which
  * `watch-worker.ts` runs during the attack, always gets correct responses in time.
  */
-import { measured, type Report } from '../crash/report.ts'
+import { measured, type Report } from '../support/harness/report.ts'
 import type { Target } from './target.ts'
 import type { Measure, Watch } from './watch.ts'
 

@@ -4,9 +4,9 @@
  */
 import type { Address, Network } from '../../src/base/network.ts'
 import { pick, type Random } from '../../src/base/random.ts'
-import { broken } from '../support/mutations.ts'
-import { be, NbdClient, NbdCommand, NbdOption } from '../support/nbd-client.ts'
-import { encodeCall, marked, NfsClient, NfsError } from '../support/nfs-client.ts'
+import { be, NbdClient, NbdCommand, NbdOption } from '../support/clients/nbd-client.ts'
+import { encodeCall, marked, NfsClient, NfsError } from '../support/clients/nfs-client.ts'
+import { broken } from '../support/harness/mutations.ts'
 
 export interface ExportPorts {
   readonly network: Pick<Network, 'connect'>

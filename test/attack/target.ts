@@ -4,14 +4,14 @@
  */
 import { readFileSync } from 'node:fs'
 import { connect, type Socket } from 'node:net'
-import { type BrokerProcess, startBroker } from '../../compat-tests/support/broker.ts'
-import { freePort, until } from '../../compat-tests/support/process.ts'
 import type { Random } from '../../src/base/random.ts'
 import { handlers } from '../../src/broker/handlers/index.ts'
 import { FrameAssembler } from '../../src/protocol/frame.ts'
 import { CreateTopics } from '../../src/protocol/messages/create-topics.ts'
-import { RawClient } from '../support/raw-client.ts'
-import { collectGarbageOf, collectingEnvironment } from './collecting.ts'
+import { RawClient } from '../support/clients/raw-client.ts'
+import { type BrokerProcess, startBroker } from '../support/harness/broker.ts'
+import { collectGarbageOf, collectingEnvironment } from '../support/harness/collecting.ts'
+import { freePort, until } from '../support/harness/process.ts'
 import { LoginListeners, PASSWORD, USER } from './login-listeners.ts'
 import { topicNames } from './plausible-values.ts'
 

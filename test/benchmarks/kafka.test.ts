@@ -5,7 +5,7 @@ import { type Finding, meetsAim, verdict } from '../../benchmarks/finding.ts'
 import { pagesOf, readResults, withResult } from '../../benchmarks/kafka/pages.ts'
 import type { Result } from '../../benchmarks/kafka/report.ts'
 import { isWarm, orderOf, type Slice } from '../../benchmarks/kafka/turns.ts'
-import { root } from '../support/source-files.ts'
+import { root } from '../support/harness/source-files.ts'
 
 test.each([...pagesOf(readResults())])(
   '%s agrees with the stored results (otherwise run: npm run bench -- --pages)',

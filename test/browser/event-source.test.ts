@@ -7,11 +7,11 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { expect } from 'vitest'
 import { startBus } from '../../compat-tests/events/servers.ts'
-import { freePort } from '../../compat-tests/support/process.ts'
 import { nodeWorld } from '../../src/base/node/node-world.ts'
 import { KafkaClient } from '../../src/client/kafka-client.ts'
 import { Producer } from '../../src/client/producer.ts'
-import { basicLogin, passwordsOf } from '../support/console-users.ts'
+import { basicLogin, passwordsOf } from '../support/fixtures/console-users.ts'
+import { freePort } from '../support/harness/process.ts'
 import { test } from './fixture.ts'
 
 test('a page with a ticket gets each event once, across kill -9 of the broker', async ({ site }) => {

@@ -1,5 +1,5 @@
 import { expect } from 'vitest'
-import { runCommand } from '../support/command-line.ts'
+import { runCommand } from '../support/clients/command-line.ts'
 import { expectAccessible, expectFitsPhone, test } from './fixture.ts'
 
 test('a user sees volumes and file systems, with their address lists and commands', async ({ site }) => {

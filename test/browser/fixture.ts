@@ -10,7 +10,7 @@ import { nodeWorld } from '../../src/base/node/node-world.ts'
 import { parseAddress } from '../../src/client/address.ts'
 import { KafkaClient } from '../../src/client/kafka-client.ts'
 import type { BrokerOptions, ClusterOptions, EmbeddedBroker, EmbeddedCluster } from '../../src/index.ts'
-import { AUTHORIZER, grant, passwordOf, passwordsOf, type Users } from '../support/console-users.ts'
+import { AUTHORIZER, grant, passwordOf, passwordsOf, type Users } from '../support/fixtures/console-users.ts'
 import { accessibilityProblems, builtPackage, launchChromium, openTab, type TabOptions } from './browser.ts'
 
 /** With `users`, clients must log in, and the brokers check ACLs. There is also the super user `admin`. */

@@ -6,8 +6,8 @@ import { SignJWT } from 'jose'
 import type { Page } from 'playwright-core'
 import { expect } from 'vitest'
 import { setPassword } from '../../src/client/admin/users.ts'
-import { passwordOf } from '../support/console-users.ts'
-import { temporaryFolder } from '../support/live-broker.ts'
+import { passwordOf } from '../support/fixtures/console-users.ts'
+import { temporaryFolder } from '../support/fixtures/live-broker.ts'
 import { expectAccessible, expectFitsPhone, test } from './fixture.ts'
 
 async function logIn(page: Page, user: string, password: string): Promise<void> {

@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net'
 import type { Page } from 'playwright-core'
 import { expect } from 'vitest'
 import { newCertificate } from '../../src/base/node/authority.ts'
-import { passwordOf } from '../support/console-users.ts'
+import { passwordOf } from '../support/fixtures/console-users.ts'
 import { type Site, test } from './fixture.ts'
 
 async function listen(

@@ -1,7 +1,7 @@
 import type { Page } from 'playwright-core'
 import { expect } from 'vitest'
 import { describeGroup } from '../../src/client/groups.ts'
-import { SteadyMember } from '../support/steady-member.ts'
+import { SteadyMember } from '../support/clients/steady-member.ts'
 import { expectAccessible, expectFitsPhone, HOSTILE_TEXTS, type Site, test } from './fixture.ts'
 
 async function brokerOf(site: Site, group: string) {

@@ -1,7 +1,7 @@
 import type { Page } from 'playwright-core'
 import { expect } from 'vitest'
 import { commitOffsets } from '../../src/client/group-offsets.ts'
-import { TransactionalClient } from '../support/transactional-client.ts'
+import { TransactionalClient } from '../support/clients/transactional-client.ts'
 import { expectAccessible, expectFitsPhone, HOSTILE_TEXTS, test } from './fixture.ts'
 
 const ORDERS = { topic: 'orders', partition: 0 }

@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises'
 import type { Page } from 'playwright-core'
 import { expect } from 'vitest'
 import { Producer } from '../../src/client/producer.ts'
-import { byEffort } from '../support/effort.ts'
+import { byEffort } from '../support/harness/effort.ts'
 import { expectAccessible, expectFitsPhone, HOSTILE_TEXTS, test } from './fixture.ts'
 
 const HAYSTACK = byEffort({ quick: 20_000, ci: 100_000, long: 1_000_000 })

@@ -1,7 +1,7 @@
 import type { Page } from 'playwright-core'
 import { expect } from 'vitest'
 import type { EmbeddedBroker } from '../../src/index.ts'
-import { basicLogin } from '../support/console-users.ts'
+import { basicLogin } from '../support/fixtures/console-users.ts'
 import { expectAccessible, expectFitsPhone, HOSTILE_TEXTS, test } from './fixture.ts'
 
 const ID = '{"name":"id","type":"long","default":9223372036854775807}'

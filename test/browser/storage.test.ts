@@ -1,5 +1,5 @@
 import { expect } from 'vitest'
-import { temporaryFolder } from '../support/live-broker.ts'
+import { temporaryFolder } from '../support/fixtures/live-broker.ts'
 import { expectAccessible, expectFitsPhone, test } from './fixture.ts'
 
 const HOUR = 3_600_000

@@ -1,6 +1,6 @@
 import type { Page } from 'playwright-core'
 import { expect } from 'vitest'
-import { openLiveSink } from '../support/live-sink.ts'
+import { openLiveSink } from '../support/fakes/live-sink.ts'
 import { expectAccessible, expectFitsPhone, HOSTILE_TEXTS, test } from './fixture.ts'
 
 const button = (page: Page, name: string) => page.getByRole('button', { name, exact: true })

@@ -2,11 +2,12 @@
  * Runs the nodes of a cluster as real processes, and makes them fail: a node can be killed, paused and
  * started again. `loggerhead-cluster.ts` and `kafka-cluster.ts` say how the nodes of each kind are started.
  */
-import { isServing } from '../../compat-tests/support/broker.ts'
-import { type Launched, lastLines, launch, until } from '../../compat-tests/support/process.ts'
-import type { SmallDisk } from '../crash/small-disk.ts'
-import { readPrometheusText } from '../support/prometheus-text.ts'
-import type { BlobKind } from '../workloads/stage.ts'
+
+import { readPrometheusText } from '../support/checkers/prometheus-text.ts'
+import { isServing } from '../support/harness/broker.ts'
+import { type Launched, lastLines, launch, until } from '../support/harness/process.ts'
+import type { SmallDisk } from '../support/harness/small-disk.ts'
+import type { BlobKind } from '../workloads/environment.ts'
 import type { PeerNetwork } from './peer-network.ts'
 
 export const clusterKinds = ['loggerhead', 'kafka'] as const

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { drawFrom } from '../crash/draw.ts'
+import { drawFrom } from '../support/harness/draw.ts'
 import { faults, planFaults, planLong } from './faults.ts'
 
 test('a run has every kind of fault before it repeats itself, and the same seed has the same faults', () => {

@@ -2,9 +2,10 @@
  * Makes a cluster fail in different ways. Each fault ends with a cluster that could work again: every process
  * runs, and every connection is open.
  */
-import { sleep } from '../../compat-tests/support/process.ts'
-import type { Draw } from '../crash/draw.ts'
-import { SLOW_LINK } from '../simulation/slow-links.ts'
+
+import type { Draw } from '../support/harness/draw.ts'
+import { sleep } from '../support/harness/process.ts'
+import { SLOW_LINK } from '../support/harness/simulation/slow-links.ts'
 import { type Cluster, type ClusterNode, killAll, startAll } from './cluster.ts'
 import { flipBits } from './flipped-bits.ts'
 import { startWithForeignFolder } from './foreign-folder.ts'

@@ -4,9 +4,9 @@
  */
 import { open, readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { until } from '../../compat-tests/support/process.ts'
 import { BATCH_HEADER_BYTES, batchBytesOf } from '../../src/protocol/record-batch.ts'
-import type { Draw } from '../crash/draw.ts'
+import type { Draw } from '../support/harness/draw.ts'
+import { until } from '../support/harness/process.ts'
 import type { Cluster } from './cluster.ts'
 
 /** Consumers read the newest records, so it is the scrubber that must find the damage. */

@@ -1,9 +1,9 @@
 /** Measures what a cluster holds when all data is deleted, and finds what grows from round to round. */
 import { readdir, readFile, readlink } from 'node:fs/promises'
 import { join } from 'node:path'
-import { run } from '../../compat-tests/support/process.ts'
-import { collectGarbageOf } from '../attack/collecting.ts'
-import { growthPerMinute } from '../load/trend.ts'
+import { growthPerMinute } from '../support/checkers/trend.ts'
+import { collectGarbageOf } from '../support/harness/collecting.ts'
+import { run } from '../support/harness/process.ts'
 import { type ClusterNode, metricsOf } from './cluster.ts'
 
 const MIB = 1 << 20

@@ -1,9 +1,10 @@
 /** Takes the log of the coordinators away while a transaction is open. Its leader must abort it. */
-import { until } from '../../compat-tests/support/process.ts'
+
 import { Place, requireOffsets } from '../../src/client/offsets.ts'
 import { createTopics, deleteTopics, settle } from '../../src/client/topics.ts'
 import { TRANSACTION_TOPIC } from '../../src/protocol/internal/topic-names.ts'
-import { TransactionalClient } from '../support/transactional-client.ts'
+import { TransactionalClient } from '../support/clients/transactional-client.ts'
+import { until } from '../support/harness/process.ts'
 import { type Cluster, host } from './cluster.ts'
 import { withClient } from './read-back.ts'
 

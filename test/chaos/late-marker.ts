@@ -7,7 +7,6 @@
  * The marker of the aborted transaction is among these frames. It must not end the one with A.
  */
 
-import { sleep, until } from '../../compat-tests/support/process.ts'
 import { reassignPartitions } from '../../src/client/admin/reassignments.ts'
 import type { KafkaClient } from '../../src/client/kafka-client.ts'
 import { Place, requireOffsets } from '../../src/client/offsets.ts'
@@ -15,7 +14,8 @@ import { Reader } from '../../src/client/reader.ts'
 import { createTopics, deleteTopics } from '../../src/client/topics.ts'
 import { ElectionType, ElectLeaders } from '../../src/protocol/messages/elect-leaders.ts'
 import { FindCoordinator } from '../../src/protocol/messages/find-coordinator.ts'
-import { TransactionalClient } from '../support/transactional-client.ts'
+import { TransactionalClient } from '../support/clients/transactional-client.ts'
+import { sleep, until } from '../support/harness/process.ts'
 import { type Cluster, host } from './cluster.ts'
 import { withClient } from './read-back.ts'
 

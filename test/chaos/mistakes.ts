@@ -4,8 +4,8 @@
  */
 import { cp, readdir, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { sleep } from '../../compat-tests/support/process.ts'
-import { runCommand } from '../support/command-line.ts'
+import { runCommand } from '../support/clients/command-line.ts'
+import { sleep } from '../support/harness/process.ts'
 import type { ClusterNode } from './cluster.ts'
 import type { Scene } from './faults.ts'
 import { waitForMoves } from './replica-changes.ts'

@@ -1,5 +1,5 @@
 /** Polls the console's API and the metrics of all nodes, as an operator with an open dashboard does. */
-import { sleep } from '../../compat-tests/support/process.ts'
+import { sleep } from '../support/harness/process.ts'
 import { type ClusterNode, host } from './cluster.ts'
 
 export const onlookerPromises = { problems: 'console: no node blames itself or the request' }

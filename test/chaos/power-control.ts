@@ -3,8 +3,8 @@
  * records, although they believe that they do. If the power of all nodes fails, acknowledged records must
  * be lost, and the checker must notice it.
  */
-import { sleep } from '../../compat-tests/support/process.ts'
-import type { Report } from '../crash/report.ts'
+import { sleep } from '../support/harness/process.ts'
+import type { Report } from '../support/harness/report.ts'
 import { check } from './checker.ts'
 import { host, startAll } from './cluster.ts'
 import { createLoggerhead } from './loggerhead-cluster.ts'

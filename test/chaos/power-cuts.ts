@@ -2,7 +2,7 @@
  * Cuts the power of nodes. Their disks lose everything that was not synced, and their processes end. The
  * nodes can start again afterwards.
  */
-import { Volume } from '../crash/volume.ts'
+import { Volume } from '../support/harness/volume.ts'
 import { type ClusterNode, killAll } from './cluster.ts'
 
 /**

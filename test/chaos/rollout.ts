@@ -3,7 +3,7 @@
  * folder, and starts again. The next one follows as soon as `/health/ready` answers 200.
  */
 import { rm } from 'node:fs/promises'
-import { until } from '../../compat-tests/support/process.ts'
+import { until } from '../support/harness/process.ts'
 import { type Cluster, type ClusterNode, host } from './cluster.ts'
 
 const readyMs = 60_000

@@ -2,11 +2,12 @@
  * Provides a client of the cluster to an actor, and replaces it after an error. Each new client begins with
  * another node, so no actor remains with a node that is paused or cut off from the others.
  */
-import { sleep } from '../../compat-tests/support/process.ts'
+
 import type { Address } from '../../src/base/network.ts'
 import { nodeWorld } from '../../src/base/node/node-world.ts'
 import { KafkaClient } from '../../src/client/kafka-client.ts'
 import { KafkaError } from '../../src/protocol/errors.ts'
+import { sleep } from '../support/harness/process.ts'
 
 const world = nodeWorld()
 /**

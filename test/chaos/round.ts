@@ -5,7 +5,6 @@
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { goMissing } from '../../compat-tests/support/go.ts'
-import { sleep, until } from '../../compat-tests/support/process.ts'
 import type { Address } from '../../src/base/network.ts'
 import {
   GROUP_TOPIC,
@@ -13,8 +12,9 @@ import {
   SCHEMAS_TOPIC,
   SHARE_STATE_TOPIC,
 } from '../../src/protocol/internal/topic-names.ts'
-import type { Draw } from '../crash/draw.ts'
-import type { Report } from '../crash/report.ts'
+import type { Draw } from '../support/harness/draw.ts'
+import { sleep, until } from '../support/harness/process.ts'
+import type { Report } from '../support/harness/report.ts'
 import { checkEvents, eventPromises } from '../workloads/events/checker.ts'
 import { countsOf as countEvents } from '../workloads/events/history.ts'
 import { EventWorkload } from '../workloads/events/workload.ts'
@@ -28,11 +28,11 @@ import { AccessChurn } from './access-churn.ts'
 import { type FaultTimes, reasonForVoid } from './ack-times.ts'
 import { check, promises } from './checker.ts'
 import { type Cluster, type ClusterNode, host } from './cluster.ts'
+import { stageOf, withBus, withRegistry } from './environment.ts'
 import { anyNode, faults, type Scene, seconds } from './faults.ts'
 import { Onlooker, onlookerPromises } from './onlooker.ts'
 import { askEach, listRulesOf, listTopicsOf, readLogs, readReplica, waitForReplicas } from './read-back.ts'
 import { RotatingClient } from './rotating-client.ts'
-import { stageOf, withBus, withRegistry } from './stage.ts'
 import { findDisagreements } from './store/second-opinion.ts'
 import { checkStore, storePromises } from './store/store-checker.ts'
 import type { StoreHistory } from './store/store-history.ts'

@@ -8,13 +8,13 @@
  *                                                                      ▲──────────────────────────────┘
  */
 import { pathToFileURL } from 'node:url'
-import { sleep, until } from '../../compat-tests/support/process.ts'
 import { withinTime } from '../../src/base/clock.ts'
 import { nodeWorld } from '../../src/base/node/node-world.ts'
 import { alterConfigs } from '../../src/client/admin/configs.ts'
 import { deleteGroup, listGroups } from '../../src/client/groups.ts'
-import type { Draw } from '../crash/draw.ts'
-import type { Report } from '../crash/report.ts'
+import type { Draw } from '../support/harness/draw.ts'
+import { sleep, until } from '../support/harness/process.ts'
+import type { Report } from '../support/harness/report.ts'
 import { OBJECT_SETTINGS } from '../workloads/blobs/object-clients.ts'
 import { type Cluster, type ClusterNode, host, startAll } from './cluster.ts'
 import { ExactCopy } from './copy/exact-copy.ts'

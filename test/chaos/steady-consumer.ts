@@ -2,10 +2,11 @@
  * Runs a consumer without a group. It reads all partitions from their start, and records every record. After
  * an error it continues at the same offsets.
  */
-import { sleep, until } from '../../compat-tests/support/process.ts'
+
 import type { Address } from '../../src/base/network.ts'
 import { type ReadBatch, Reader } from '../../src/client/reader.ts'
 import { keyOf, type TopicPartition } from '../../src/client/topic-partition.ts'
+import { sleep, until } from '../support/harness/process.ts'
 import type { Entry, History, Reading } from './history.ts'
 import { RotatingClient } from './rotating-client.ts'
 import { valueIn } from './steady-producer.ts'

@@ -6,13 +6,14 @@
  * unknown result could take effect after a later commit. The coordinator refuses it only if its member is no
  * longer in the group.
  */
-import { sleep } from '../../compat-tests/support/process.ts'
+
 import type { Address } from '../../src/base/network.ts'
 import { GroupMember } from '../../src/client/group-member.ts'
 import { fetchCommitted, type PartitionOffset } from '../../src/client/group-offsets.ts'
 import type { KafkaClient } from '../../src/client/kafka-client.ts'
 import { Reader } from '../../src/client/reader.ts'
 import { keyOf, type TopicPartition } from '../../src/client/topic-partition.ts'
+import { sleep } from '../support/harness/process.ts'
 import type { History, Outcome, Reading } from './history.ts'
 import { RotatingClient } from './rotating-client.ts'
 import { entriesOf } from './steady-consumer.ts'

@@ -6,7 +6,7 @@
  * broker no longer knows the producer, the producer ends: the results of its open batches are recorded as
  * failed or unknown. A successor with a new producer id and a new name continues.
  */
-import { sleep } from '../../compat-tests/support/process.ts'
+
 import type { Address } from '../../src/base/network.ts'
 import type { BrokerConnection } from '../../src/client/broker-connection.ts'
 import { requireSuccess } from '../../src/client/error-response.ts'
@@ -15,6 +15,7 @@ import { ErrorCode } from '../../src/protocol/errors.ts'
 import { InitProducerId } from '../../src/protocol/messages/init-producer-id.ts'
 import { Produce } from '../../src/protocol/messages/produce.ts'
 import { buildBatch } from '../../src/protocol/record.ts'
+import { sleep } from '../support/harness/process.ts'
 import type { AckTimes } from './ack-times.ts'
 import { type History, type Outcome, uniqueValue } from './history.ts'
 import { RotatingClient } from './rotating-client.ts'

@@ -3,16 +3,17 @@
  * three are new for each fault, because the search for an order of their calls grows quickly with the number
  * of calls that had no answer.
  */
-import { sleep, until } from '../../compat-tests/support/process.ts'
+
 import type { Address } from '../../src/base/network.ts'
 import { requireOffsets } from '../../src/client/offsets.ts'
+import { sleep, until } from '../support/harness/process.ts'
 import { FileClients } from '../workloads/blobs/file-clients.ts'
 import { ObjectClients } from '../workloads/blobs/object-clients.ts'
 import { VolumeClients } from '../workloads/blobs/volume-clients.ts'
 import { check } from './checker.ts'
 import { type ClusterNode, host } from './cluster.ts'
+import { stageOf, withBlobs } from './environment.ts'
 import { readLogs, withClient } from './read-back.ts'
-import { stageOf, withBlobs } from './stage.ts'
 import { Workload } from './workload.ts'
 
 export const storedPromises = {

@@ -2,10 +2,11 @@
  * Creates the load of a run: idempotent producers for each partition, a consumer without a group, and two
  * consumer groups. All of them continue after errors, as applications do, and record what they see.
  */
-import { until } from '../../compat-tests/support/process.ts'
+
 import type { Address } from '../../src/base/network.ts'
 import { keyOf, type TopicPartition } from '../../src/client/topic-partition.ts'
 import { createTopics } from '../../src/client/topics.ts'
+import { until } from '../support/harness/process.ts'
 import { AckTimes } from './ack-times.ts'
 import { emptyHistory, type LogCopy } from './history.ts'
 import { RotatingClient } from './rotating-client.ts'

@@ -3,13 +3,14 @@
  * The requests of a step travel in one write. So timing does not decide which requests share a read or a
  * sync.
  */
-import { until } from '../../compat-tests/support/process.ts'
+
 import { CreateTopics } from '../../src/protocol/messages/create-topics.ts'
 import { ElectLeaders } from '../../src/protocol/messages/elect-leaders.ts'
 import { Produce } from '../../src/protocol/messages/produce.ts'
 import { buildBatch } from '../../src/protocol/record.ts'
 import { fetchOnce, produceOnce } from '../load/requests.ts'
-import type { RawClient } from '../support/raw-client.ts'
+import type { RawClient } from '../support/clients/raw-client.ts'
+import { until } from '../support/harness/process.ts'
 import type { Settings } from './counted-brokers.ts'
 
 /** Sends some requests, and checks their responses. Returns the number of requests. */

@@ -5,8 +5,7 @@
  * `AdminChurn` records which changes the broker has acknowledged, and which it has refused. `check` then
  * verifies that the acknowledged changes are in effect, and that the refused changes are not.
  */
-import type { Endpoint } from '../../compat-tests/support/broker.ts'
-import { sleep } from '../../compat-tests/support/process.ts'
+
 import {
   alterClientQuota,
   clientQuotas,
@@ -18,8 +17,10 @@ import {
   leaveGroup,
   syncGroup,
   topicNames,
-} from '../../compat-tests/support/requests.ts'
-import { Connection } from '../../compat-tests/support/wire.ts'
+} from '../support/clients/requests.ts'
+import { Connection } from '../support/clients/wire.ts'
+import type { Endpoint } from '../support/harness/broker.ts'
+import { sleep } from '../support/harness/process.ts'
 
 const prefix = 'churn-'
 const topicsMax = 4

@@ -8,11 +8,11 @@ import { join } from 'node:path'
 import { hasCode } from '../../src/base/disk.ts'
 import { openMemoryEngine } from '../../src/storage/engine/memory-engine.ts'
 import type { KeyValueEngine } from '../../src/storage/engine.ts'
-import type { Draw } from './draw.ts'
+import type { Draw } from '../support/harness/draw.ts'
+import type { Report } from '../support/harness/report.ts'
+import { SmallDisk } from '../support/harness/small-disk.ts'
 import { batchOf, type EngineKind, engineKinds, openEngine } from './engine-batches.ts'
 import { findingsIn, firstDifference } from './engine-comparison.ts'
-import type { Report } from './report.ts'
-import { SmallDisk } from './small-disk.ts'
 
 const diskMegabytes = 48
 /**

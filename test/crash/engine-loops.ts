@@ -6,12 +6,12 @@
  * power cut loses one of these batches.
  */
 import { join } from 'node:path'
-import type { Draw } from './draw.ts'
+import type { Draw } from '../support/harness/draw.ts'
+import type { Report } from '../support/harness/report.ts'
+import { temporaryFolder } from '../support/harness/temporary-folder.ts'
+import { Volume } from '../support/harness/volume.ts'
 import { type EngineKind, engineKinds } from './engine-batches.ts'
 import { EngineTrial } from './engine-trial.ts'
-import type { Report } from './report.ts'
-import { temporaryFolder } from './temporary-folder.ts'
-import { Volume } from './volume.ts'
 
 const volumeMegabytes = 256
 

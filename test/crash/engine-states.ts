@@ -4,10 +4,10 @@
  */
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { run } from '../../compat-tests/support/process.ts'
-import type { Draw } from './draw.ts'
+import type { Draw } from '../support/harness/draw.ts'
+import { run } from '../support/harness/process.ts'
+import type { Report } from '../support/harness/report.ts'
 import { type EngineKind, engineKinds } from './engine-batches.ts'
-import type { Report } from './report.ts'
 
 const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))))
 /** The number of states that `crash.contract.ts` tries with the effort `long`. */

@@ -6,10 +6,10 @@
  * of the engine are checked for damage.
  */
 import { fileURLToPath } from 'node:url'
-import { launchLines, sleep, until } from '../../compat-tests/support/process.ts'
 import { openMemoryEngine } from '../../src/storage/engine/memory-engine.ts'
 import type { KeyValueEngine } from '../../src/storage/engine.ts'
-import type { Draw } from './draw.ts'
+import type { Draw } from '../support/harness/draw.ts'
+import { launchLines, sleep, until } from '../support/harness/process.ts'
 import { batchOf, type EngineKind, lastKey, openEngine, seenKey, WRITERS } from './engine-batches.ts'
 import { findingsIn, firstDifference } from './engine-comparison.ts'
 

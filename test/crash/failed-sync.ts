@@ -6,11 +6,11 @@
  * every acknowledged record.
  */
 import { readFile } from 'node:fs/promises'
-import { type BrokerKind, type BrokerProcess, createBroker } from '../../compat-tests/support/broker.ts'
-import { until } from '../../compat-tests/support/process.ts'
-import { injectFault, injectionObstacle, syncCalls, writeCalls } from './injection.ts'
-import type { Report } from './report.ts'
-import { Volume } from './volume.ts'
+import { type BrokerKind, type BrokerProcess, createBroker } from '../support/harness/broker.ts'
+import { injectFault, injectionObstacle, syncCalls, writeCalls } from '../support/harness/injection.ts'
+import { until } from '../support/harness/process.ts'
+import type { Report } from '../support/harness/report.ts'
+import { Volume } from '../support/harness/volume.ts'
 import { Workload } from './workload.ts'
 
 /**

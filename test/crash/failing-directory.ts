@@ -6,14 +6,14 @@
  * record is missing.
  */
 import { existsSync } from 'node:fs'
-import { until } from '../../compat-tests/support/process.ts'
-import { fetch, produce } from '../../compat-tests/support/requests.ts'
-import { Connection, recordBatch } from '../../compat-tests/support/wire.ts'
+import { fetch, produce } from '../support/clients/requests.ts'
+import { Connection, recordBatch } from '../support/clients/wire.ts'
+import { until } from '../support/harness/process.ts'
+import type { Report } from '../support/harness/report.ts'
+import { temporaryFolder } from '../support/harness/temporary-folder.ts'
+import { Volume } from '../support/harness/volume.ts'
 import type { Ledger } from './ledger.ts'
 import { ObservedBroker } from './observed-broker.ts'
-import type { Report } from './report.ts'
-import { temporaryFolder } from './temporary-folder.ts'
-import { Volume } from './volume.ts'
 import { Workload } from './workload.ts'
 
 const storageError = 56

@@ -5,8 +5,7 @@
  * The broker must slow producers down first, and then refuse their records with an error. Everything else
  * must work as long as possible. When there is space again, writes must succeed without a restart.
  */
-import type { Endpoint } from '../../compat-tests/support/broker.ts'
-import { sleep, until } from '../../compat-tests/support/process.ts'
+
 import {
   commitOffset,
   committedOffset,
@@ -14,12 +13,14 @@ import {
   deleteTopic,
   fetch,
   produce,
-} from '../../compat-tests/support/requests.ts'
-import { Connection, recordBatch } from '../../compat-tests/support/wire.ts'
+} from '../support/clients/requests.ts'
+import { Connection, recordBatch } from '../support/clients/wire.ts'
+import type { Endpoint } from '../support/harness/broker.ts'
+import { sleep, until } from '../support/harness/process.ts'
+import type { Report } from '../support/harness/report.ts'
+import { SmallDisk, type SmallDiskKind } from '../support/harness/small-disk.ts'
 import { AdminChurn } from './admin-churn.ts'
 import { ObservedBroker } from './observed-broker.ts'
-import type { Report } from './report.ts'
-import { SmallDisk, type SmallDiskKind } from './small-disk.ts'
 import { Workload } from './workload.ts'
 
 const diskMegabytes = 128

@@ -5,8 +5,7 @@
  * The member records which commits the broker has acknowledged. After a crash, the committed offset of each
  * partition must be the last acknowledged one. A later offset is also allowed if its commit was in progress.
  */
-import type { Endpoint } from '../../compat-tests/support/broker.ts'
-import { sleep } from '../../compat-tests/support/process.ts'
+
 import {
   apiKey,
   committedOffset,
@@ -15,8 +14,10 @@ import {
   joinGroup,
   type Membership,
   syncGroup,
-} from '../../compat-tests/support/requests.ts'
-import { Connection, readBatches, Writer } from '../../compat-tests/support/wire.ts'
+} from '../support/clients/requests.ts'
+import { Connection, readBatches, Writer } from '../support/clients/wire.ts'
+import type { Endpoint } from '../support/harness/broker.ts'
+import { sleep } from '../support/harness/process.ts'
 import type { Ledger } from './ledger.ts'
 import { numberIn } from './numbered-producer.ts'
 

@@ -2,10 +2,10 @@
  * Kills a broker under load again and again, and restarts it with the same folder. No acknowledged record may
  * be lost, repeated or out of order. Consumer groups must continue from their committed offsets.
  */
-import { type BrokerKind, createBroker } from '../../compat-tests/support/broker.ts'
-import { sleep } from '../../compat-tests/support/process.ts'
-import type { Draw } from './draw.ts'
-import type { Report } from './report.ts'
+import { type BrokerKind, createBroker } from '../support/harness/broker.ts'
+import type { Draw } from '../support/harness/draw.ts'
+import { sleep } from '../support/harness/process.ts'
+import type { Report } from '../support/harness/report.ts'
 import { Workload } from './workload.ts'
 
 export async function killLoop(kind: BrokerKind, rounds: number, draw: Draw, report: Report): Promise<void> {

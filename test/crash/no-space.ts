@@ -5,15 +5,16 @@
  * segment, metadata or group records. When there is space again, everything must continue without a restart.
  * In some rounds, the process is killed while the disk is full. After the restart, the data must be intact.
  */
-import { sleep, until } from '../../compat-tests/support/process.ts'
-import { createTopic, fetch, listOffset, produce } from '../../compat-tests/support/requests.ts'
-import { Connection, readBatches, recordBatch } from '../../compat-tests/support/wire.ts'
+
+import { createTopic, fetch, listOffset, produce } from '../support/clients/requests.ts'
+import { Connection, readBatches, recordBatch } from '../support/clients/wire.ts'
+import type { Draw } from '../support/harness/draw.ts'
+import { sleep, until } from '../support/harness/process.ts'
+import type { Report } from '../support/harness/report.ts'
+import { SmallDisk, type SmallDiskKind } from '../support/harness/small-disk.ts'
 import { AdminChurn } from './admin-churn.ts'
-import type { Draw } from './draw.ts'
 import { numberIn } from './numbered-producer.ts'
 import { ObservedBroker } from './observed-broker.ts'
-import type { Report } from './report.ts'
-import { SmallDisk, type SmallDiskKind } from './small-disk.ts'
 import { Workload } from './workload.ts'
 
 const diskMegabytes = 192

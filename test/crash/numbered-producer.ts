@@ -6,10 +6,11 @@
  * original order and with the original sequence numbers. So the log must contain each number exactly once,
  * even if the broker had already stored some of these batches.
  */
-import type { Endpoint } from '../../compat-tests/support/broker.ts'
-import { sleep } from '../../compat-tests/support/process.ts'
-import { initProducerId, produce, type TopicPartition } from '../../compat-tests/support/requests.ts'
-import { Connection, type ProducerIdentity, recordBatch } from '../../compat-tests/support/wire.ts'
+
+import { initProducerId, produce, type TopicPartition } from '../support/clients/requests.ts'
+import { Connection, type ProducerIdentity, recordBatch } from '../support/clients/wire.ts'
+import type { Endpoint } from '../support/harness/broker.ts'
+import { sleep } from '../support/harness/process.ts'
 import type { Ledger } from './ledger.ts'
 
 const maxInFlight = 5

@@ -4,8 +4,8 @@
  */
 import { readFile } from 'node:fs/promises'
 import { fileURLToPath } from 'node:url'
-import { type BrokerProcess, brokerNode, createBroker } from '../../compat-tests/support/broker.ts'
-import { freePort, lastLines, run } from '../../compat-tests/support/process.ts'
+import { type BrokerProcess, brokerNode, createBroker } from '../support/harness/broker.ts'
+import { freePort, lastLines, run } from '../support/harness/process.ts'
 
 const command = fileURLToPath(new URL('../../bin/loggerhead.js', import.meta.url))
 

@@ -6,11 +6,11 @@
  * broker acknowledges records before they are on disk. The control passes only if a power cut loses an
  * acknowledged record.
  */
-import { type BrokerKind, type BrokerProcess, createBroker } from '../../compat-tests/support/broker.ts'
-import { sleep } from '../../compat-tests/support/process.ts'
-import type { Draw } from './draw.ts'
-import type { Report } from './report.ts'
-import { Volume } from './volume.ts'
+import { type BrokerKind, type BrokerProcess, createBroker } from '../support/harness/broker.ts'
+import type { Draw } from '../support/harness/draw.ts'
+import { sleep } from '../support/harness/process.ts'
+import type { Report } from '../support/harness/report.ts'
+import { Volume } from '../support/harness/volume.ts'
 import { Workload } from './workload.ts'
 
 const volumeMegabytes = 2_048

@@ -5,14 +5,15 @@
  * works again, all records must be readable. In one test, strace injects errors when the broker reads the
  * files of one partition. In the other test, the end of a disk image is missing.
  */
-import { run } from '../../compat-tests/support/process.ts'
-import { createTopic, fetch, listOffset, produce } from '../../compat-tests/support/requests.ts'
-import { Connection, readBatches, recordBatch } from '../../compat-tests/support/wire.ts'
-import { injectFault, injectionObstacle, readCalls } from './injection.ts'
+
+import { createTopic, fetch, listOffset, produce } from '../support/clients/requests.ts'
+import { Connection, readBatches, recordBatch } from '../support/clients/wire.ts'
+import { injectFault, injectionObstacle, readCalls } from '../support/harness/injection.ts'
+import { run } from '../support/harness/process.ts'
+import type { Report } from '../support/harness/report.ts'
+import { temporaryFolder } from '../support/harness/temporary-folder.ts'
+import { Volume } from '../support/harness/volume.ts'
 import { ObservedBroker } from './observed-broker.ts'
-import type { Report } from './report.ts'
-import { temporaryFolder } from './temporary-folder.ts'
-import { Volume } from './volume.ts'
 import { Workload } from './workload.ts'
 
 const storageError = 56

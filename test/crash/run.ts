@@ -8,11 +8,14 @@
  * the output is `N passed, N failed`.
  */
 import { parseArgs } from 'node:util'
-import type { BrokerKind } from '../../compat-tests/support/broker.ts'
 import { currentBuild } from '../../scripts/current-build.mjs'
-import { commitSeed } from '../support/commit.ts'
-import { printLeftOut, rotate } from '../support/rotation.ts'
-import { drawFrom } from './draw.ts'
+import type { BrokerKind } from '../support/harness/broker.ts'
+import { commitSeed } from '../support/harness/commit.ts'
+import { drawFrom } from '../support/harness/draw.ts'
+import { Report } from '../support/harness/report.ts'
+import { printLeftOut, rotate } from '../support/harness/rotation.ts'
+import { SmallDisk, type SmallDiskKind } from '../support/harness/small-disk.ts'
+import { Volume } from '../support/harness/volume.ts'
 import { engineFullDisk } from './engine-full.ts'
 import { engineControl, engineKillLoop, enginePowerLoop } from './engine-loops.ts'
 import { engineStates } from './engine-states.ts'
@@ -23,11 +26,8 @@ import { killLoop } from './kill-loop.ts'
 import { noSpace } from './no-space.ts'
 import { negativeControl, powerCutLoop } from './power-cut-loop.ts'
 import { injectedReadErrors, lostEnd } from './read-errors.ts'
-import { Report } from './report.ts'
 import { shortIo } from './short-io.ts'
 import { slowDisk } from './slow-disk.ts'
-import { SmallDisk, type SmallDiskKind } from './small-disk.ts'
-import { Volume } from './volume.ts'
 
 const { values } = parseArgs({
   options: {

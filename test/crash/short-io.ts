@@ -3,11 +3,11 @@
  * would leave gaps in its log after a short write, or truncate its log after a short read.
  */
 import { fileURLToPath } from 'node:url'
-import { run } from '../../compat-tests/support/process.ts'
+import { run } from '../support/harness/process.ts'
+import type { Report } from '../support/harness/report.ts'
+import { temporaryFolder } from '../support/harness/temporary-folder.ts'
 import { AdminChurn } from './admin-churn.ts'
 import { ObservedBroker } from './observed-broker.ts'
-import type { Report } from './report.ts'
-import { temporaryFolder } from './temporary-folder.ts'
 import { Workload } from './workload.ts'
 
 const source = fileURLToPath(new URL('short-io.c', import.meta.url))

@@ -7,14 +7,20 @@
  */
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import { sleep } from '../../compat-tests/support/process.ts'
-import { fetch, listOffset, topicNames } from '../../compat-tests/support/requests.ts'
-import { Connection } from '../../compat-tests/support/wire.ts'
-import type { Draw } from './draw.ts'
-import { type Injection, injectFault, injectionObstacle, syncCalls, writeCalls } from './injection.ts'
+import { fetch, listOffset, topicNames } from '../support/clients/requests.ts'
+import { Connection } from '../support/clients/wire.ts'
+import type { Draw } from '../support/harness/draw.ts'
+import {
+  type Injection,
+  injectFault,
+  injectionObstacle,
+  syncCalls,
+  writeCalls,
+} from '../support/harness/injection.ts'
+import { sleep } from '../support/harness/process.ts'
+import type { Report } from '../support/harness/report.ts'
+import { temporaryFolder } from '../support/harness/temporary-folder.ts'
 import { ObservedBroker } from './observed-broker.ts'
-import type { Report } from './report.ts'
-import { temporaryFolder } from './temporary-folder.ts'
 import { Workload } from './workload.ts'
 
 /**

@@ -4,10 +4,11 @@
  * Idempotent producers write small and large batches, and consumer groups read them. After every crash, these
  * clients continue as applications would.
  */
-import type { Endpoint } from '../../compat-tests/support/broker.ts'
-import { sleep, until } from '../../compat-tests/support/process.ts'
-import { createTopic, fetch, listOffset, type TopicPartition } from '../../compat-tests/support/requests.ts'
-import { Connection, readBatches } from '../../compat-tests/support/wire.ts'
+
+import { createTopic, fetch, listOffset, type TopicPartition } from '../support/clients/requests.ts'
+import { Connection, readBatches } from '../support/clients/wire.ts'
+import type { Endpoint } from '../support/harness/broker.ts'
+import { sleep, until } from '../support/harness/process.ts'
 import { GroupMember } from './group-member.ts'
 import { Ledger } from './ledger.ts'
 import { type Load, NumberedProducer, numberIn } from './numbered-producer.ts'

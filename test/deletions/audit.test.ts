@@ -15,11 +15,11 @@ import { deleteTopics, trimPartitions } from '../../src/client/topics.ts'
 import { ConfigResource } from '../../src/cluster/metadata/metadata.ts'
 import { AlterConfigs } from '../../src/protocol/messages/alter-configs.ts'
 import { IncrementalAlterConfigs } from '../../src/protocol/messages/incremental-alter-configs.ts'
-import { CONSOLE_PORT, ConsoleScene } from '../support/console-scene.ts'
-import { createFileSystem, exportListeners, NFS_PORT } from '../support/export-scene.ts'
-import { NfsClient } from '../support/nfs-client.ts'
-import { BILLING, PushScene } from '../support/push-scene.ts'
-import { playS3 } from '../support/s3-scene.ts'
+import { NfsClient } from '../support/clients/nfs-client.ts'
+import { CONSOLE_PORT, ConsoleScene } from '../support/fixtures/console-fixture.ts'
+import { createFileSystem, exportListeners, NFS_PORT } from '../support/fixtures/export-fixture.ts'
+import { BILLING, PushScene } from '../support/fixtures/push-fixture.ts'
+import { playS3 } from '../support/fixtures/s3-fixture.ts'
 
 function auditLines() {
   const lines: string[] = []

@@ -13,10 +13,10 @@ import { Producer } from '../../src/client/producer.ts'
 import { deleteTopics } from '../../src/client/topics.ts'
 import type { BrokerSettings } from '../../src/embedded/settings.ts'
 import { ListTransactions } from '../../src/protocol/messages/list-transactions.ts'
-import { QueueScene } from '../support/queue-scene.ts'
-import { SimulatedCluster } from '../support/simulated-cluster.ts'
-import { TIERED, TIERING, TierScene } from '../support/tier-scene.ts'
-import { TransactionalClient } from '../support/transactional-client.ts'
+import { TransactionalClient } from '../support/clients/transactional-client.ts'
+import { QueueScene } from '../support/fixtures/queue-fixture.ts'
+import { SimulatedCluster } from '../support/fixtures/simulated-cluster.ts'
+import { TIERED, TIERING, TierScene } from '../support/fixtures/tier-fixture.ts'
 
 const MONTH_MS = 30 * 86_400_000
 const QUICK = {

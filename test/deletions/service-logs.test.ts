@@ -13,7 +13,7 @@ import { DeleteTopics } from '../../src/protocol/messages/delete-topics.ts'
 import { DescribeTopicPartitions } from '../../src/protocol/messages/describe-topic-partitions.ts'
 import { ListConfigResources } from '../../src/protocol/messages/list-config-resources.ts'
 import { Metadata } from '../../src/protocol/messages/metadata.ts'
-import { ConsoleScene } from '../support/console-scene.ts'
+import { ConsoleScene } from '../support/fixtures/console-fixture.ts'
 
 const LOGS = ['__bucket.orders', '__files.orders', '__kv', '__push_state', '__volume.orders']
 const OF_KAFKA = ['__share_group_state', '_schemas']

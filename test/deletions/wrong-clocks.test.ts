@@ -4,8 +4,8 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { playS3, type SendS3 } from '../support/s3-scene.ts'
-import { SimulatedCluster } from '../support/simulated-cluster.ts'
+import { playS3, type SendS3 } from '../support/fixtures/s3-fixture.ts'
+import { SimulatedCluster } from '../support/fixtures/simulated-cluster.ts'
 
 const WRONG_MS = 40 * 86_400_000
 const TRUSTED_MS = 17 * 60_000

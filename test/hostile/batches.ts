@@ -7,7 +7,7 @@ import { CreateTopics } from '../../src/protocol/messages/create-topics.ts'
 import { ListOffsets } from '../../src/protocol/messages/list-offsets.ts'
 import { Produce } from '../../src/protocol/messages/produce.ts'
 import { withRecords } from '../../src/protocol/record.ts'
-import { batchOfHeaders, batchOfRecords } from '../support/dense-batches.ts'
+import { batchOfHeaders, batchOfRecords } from '../support/fixtures/dense-batches.ts'
 import type { ProbedBroker } from './probed-broker.ts'
 import type { HostileSuite } from './suite.ts'
 

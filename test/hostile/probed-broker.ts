@@ -5,8 +5,8 @@ import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { json } from 'node:stream/consumers'
-import { type BrokerOptions, type BrokerProcess, startBroker } from '../../compat-tests/support/broker.ts'
-import { freePort } from '../../compat-tests/support/process.ts'
+import { type BrokerOptions, type BrokerProcess, startBroker } from '../support/harness/broker.ts'
+import { freePort } from '../support/harness/process.ts'
 import type { Usage } from './probe.ts'
 
 export interface ProbedBroker extends BrokerProcess {

@@ -3,10 +3,10 @@
  */
 
 import { readFileSync } from 'node:fs'
-import { until } from '../../compat-tests/support/process.ts'
 import type { Services } from '../../src/services/catalogue.ts'
 import { SERVICES } from '../../src/services/index.ts'
 import { parseLog } from '../attack/target.ts'
+import { until } from '../support/harness/process.ts'
 import type { ProbedBroker } from './probed-broker.ts'
 import { nbdRequestsOf, nfsRequestsOf } from './services/export-requests.ts'
 import { httpRequestsOf } from './services/http-requests.ts'

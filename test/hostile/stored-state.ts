@@ -7,7 +7,7 @@ import { NodeClock } from '../../src/base/node/node-clock.ts'
 import { NodeNetwork } from '../../src/base/node/node-network.ts'
 import { NodeRandom } from '../../src/base/node/node-random.ts'
 import { KafkaClient } from '../../src/client/kafka-client.ts'
-import { fillers, prepareFillers } from '../support/state-fillers.ts'
+import { fillers, prepareFillers } from '../support/clients/state-fillers.ts'
 import { startProbedBroker } from './probed-broker.ts'
 
 const ITEMS = 3_000

@@ -1,5 +1,5 @@
 /** Defines what `run.ts` needs from a generator of hostile requests. */
-import type { BrokerOptions } from '../../compat-tests/support/broker.ts'
+import type { BrokerOptions } from '../support/harness/broker.ts'
 import type { ProbedBroker } from './probed-broker.ts'
 
 export interface HostileRequest {

@@ -7,9 +7,9 @@ import { GetTelemetrySubscriptions } from '../../src/protocol/messages/get-telem
 import { PushTelemetry } from '../../src/protocol/messages/push-telemetry.ts'
 import { buildBatch } from '../../src/protocol/record.ts'
 import { ZERO_UUID } from '../../src/protocol/schema.ts'
-import { hitsOf } from '../support/limit-hits.ts'
-import { createTopic, produce, startLiveBroker } from '../support/live-broker.ts'
-import { writeMetrics } from '../support/otlp-writer.ts'
+import { hitsOf } from '../support/checkers/limit-hits.ts'
+import { writeMetrics } from '../support/clients/otlp-writer.ts'
+import { createTopic, produce, startLiveBroker } from '../support/fixtures/live-broker.ts'
 
 const MIB = 1 << 20
 const codecs = ['gzip', 'snappy', 'lz4', 'zstd'] as const satisfies readonly CompressionName[]

@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { MemoryDisk } from '../../src/base/memory/memory-disk.ts'
 import { ResponseMemory } from '../../src/broker/requests/response-memory.ts'
-import { until } from '../support/limit-hits.ts'
-import { fetchOnce, produce, startLiveBroker } from '../support/live-broker.ts'
+import { until } from '../support/checkers/limit-hits.ts'
+import { fetchOnce, produce, startLiveBroker } from '../support/fixtures/live-broker.ts'
 
 const MIB = 1 << 20
 

@@ -3,9 +3,9 @@ import { describe, expect, test } from 'vitest'
 import { NodeHostProcess } from '../../src/base/node/node-host-process.ts'
 import { RpcClient } from '../../src/base/node/rpc-client.ts'
 import { ApiVersions } from '../../src/protocol/messages/api-versions.ts'
-import { gaugeOf, hitsOf, until } from '../support/limit-hits.ts'
-import { startLiveBroker } from '../support/live-broker.ts'
-import { RawClient } from '../support/raw-client.ts'
+import { gaugeOf, hitsOf, until } from '../support/checkers/limit-hits.ts'
+import { RawClient } from '../support/clients/raw-client.ts'
+import { startLiveBroker } from '../support/fixtures/live-broker.ts'
 
 /** Returns whether the broker keeps the connection open and responds to a request. */
 async function isServed(client: RawClient): Promise<boolean> {

@@ -7,10 +7,16 @@ import { Inflater } from '../../src/protocol/inflater.ts'
 import { ListOffsets } from '../../src/protocol/messages/list-offsets.ts'
 import { Produce } from '../../src/protocol/messages/produce.ts'
 import { buildBatch } from '../../src/protocol/record.ts'
-import { batchOfHeaders, batchOfRecords, countWalkedItems } from '../support/dense-batches.ts'
-import { createTopic, fetchOnce, produce, startLiveBroker, valuesOf } from '../support/live-broker.ts'
-import { ManualClock } from '../support/manual-clock.ts'
-import { RawClient } from '../support/raw-client.ts'
+import { RawClient } from '../support/clients/raw-client.ts'
+import { ManualClock } from '../support/fakes/manual-clock.ts'
+import { batchOfHeaders, batchOfRecords, countWalkedItems } from '../support/fixtures/dense-batches.ts'
+import {
+  createTopic,
+  fetchOnce,
+  produce,
+  startLiveBroker,
+  valuesOf,
+} from '../support/fixtures/live-broker.ts'
 
 const MIB = 1 << 20
 

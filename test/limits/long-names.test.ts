@@ -8,8 +8,8 @@ import { expect, onTestFinished, test } from 'vitest'
 import { ConsumerGroupHeartbeat } from '../../src/protocol/messages/consumer-group-heartbeat.ts'
 import { JoinGroup } from '../../src/protocol/messages/join-group.ts'
 import { ShareGroupHeartbeat } from '../../src/protocol/messages/share-group-heartbeat.ts'
-import { ConsoleScene } from '../support/console-scene.ts'
-import { fillers, prepareFillers } from '../support/state-fillers.ts'
+import { fillers, prepareFillers } from '../support/clients/state-fillers.ts'
+import { ConsoleScene } from '../support/fixtures/console-fixture.ts'
 
 const NAMES = 8
 const isLong = (key: unknown) => typeof key === 'string' && key.length > 16_383

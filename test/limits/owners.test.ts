@@ -13,12 +13,12 @@ import { AlterConfigs } from '../../src/protocol/messages/alter-configs.ts'
 import { Metadata } from '../../src/protocol/messages/metadata.ts'
 import { ShareFetch } from '../../src/protocol/messages/share-fetch.ts'
 import { ShareGroupHeartbeat } from '../../src/protocol/messages/share-group-heartbeat.ts'
-import { type BusClient, BusScene } from '../support/bus-scene.ts'
-import { ConsoleScene } from '../support/console-scene.ts'
-import { basicLogin, type Users } from '../support/console-users.ts'
-import { MemorySink } from '../support/memory-sink.ts'
-import { RegistryScene } from '../support/registry-scene.ts'
-import { fillers, prepareFillers } from '../support/state-fillers.ts'
+import { fillers, prepareFillers } from '../support/clients/state-fillers.ts'
+import { MemorySink } from '../support/fakes/memory-sink.ts'
+import { type BusClient, BusScene } from '../support/fixtures/bus-fixture.ts'
+import { ConsoleScene } from '../support/fixtures/console-fixture.ts'
+import { basicLogin, type Users } from '../support/fixtures/console-users.ts'
+import { RegistryScene } from '../support/fixtures/registry-fixture.ts'
 
 const RIGHTS = ['ALL TOPIC *', 'ALL GROUP *', 'ALL TRANSACTIONAL_ID *'] as const
 const users: Users = { ann: RIGHTS, bob: RIGHTS }

@@ -5,7 +5,7 @@ import { Inflater } from '../../src/protocol/inflater.ts'
 import { ListOffsets } from '../../src/protocol/messages/list-offsets.ts'
 import { Produce } from '../../src/protocol/messages/produce.ts'
 import { buildBatch } from '../../src/protocol/record.ts'
-import { createTopic, produce, startLiveBroker } from '../support/live-broker.ts'
+import { createTopic, produce, startLiveBroker } from '../support/fixtures/live-broker.ts'
 
 const inflating = () =>
   buildBatch([{ value: Buffer.alloc(300_000), timestamp: Date.now() }], { compression: 'gzip' })

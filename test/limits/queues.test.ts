@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { gaugeOf, hitsOf } from '../support/limit-hits.ts'
-import { QueueScene } from '../support/queue-scene.ts'
+import { gaugeOf, hitsOf } from '../support/checkers/limit-hits.ts'
+import { QueueScene } from '../support/fixtures/queue-fixture.ts'
 
 test('a full share group refuses a new member', () =>
   QueueScene.play({ settings: { 'group.share.max.size': 1 } }, async scene => {

@@ -10,7 +10,7 @@ import { ListGroups } from '../../src/protocol/messages/list-groups.ts'
 import { ListOffsets } from '../../src/protocol/messages/list-offsets.ts'
 import { SyncGroup } from '../../src/protocol/messages/sync-group.ts'
 import { buildBatch } from '../../src/protocol/record.ts'
-import { createTopic, produce, startLiveBroker } from '../support/live-broker.ts'
+import { createTopic, produce, startLiveBroker } from '../support/fixtures/live-broker.ts'
 
 const { INVALID_REQUEST } = ErrorCode
 const times = <T>(length: number, build: (index: number) => T) => Array.from({ length }, (_, i) => build(i))

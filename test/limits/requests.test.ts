@@ -7,9 +7,9 @@ import { ListGroups } from '../../src/protocol/messages/list-groups.ts'
 import { ListOffsets } from '../../src/protocol/messages/list-offsets.ts'
 import { Metadata } from '../../src/protocol/messages/metadata.ts'
 import { OffsetCommit } from '../../src/protocol/messages/offset-commit.ts'
-import { gaugeOf, hitsOf, until } from '../support/limit-hits.ts'
-import { fetchOnce, produce, startLiveBroker } from '../support/live-broker.ts'
-import type { RawClient } from '../support/raw-client.ts'
+import { gaugeOf, hitsOf, until } from '../support/checkers/limit-hits.ts'
+import type { RawClient } from '../support/clients/raw-client.ts'
+import { fetchOnce, produce, startLiveBroker } from '../support/fixtures/live-broker.ts'
 
 const ask = (client: RawClient) => client.request(ApiVersions, 0, {})
 const names = (count: number) => Array.from({ length: count }, (_, i) => ({ name: `t${i}` }))

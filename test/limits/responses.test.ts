@@ -1,8 +1,14 @@
 import { expect, test } from 'vitest'
 import { Fetch } from '../../src/protocol/messages/fetch.ts'
-import { gaugeOf, hitsOf, until } from '../support/limit-hits.ts'
-import { fetchAll, fetchOnce, produce, startLiveBroker, temporaryFolder } from '../support/live-broker.ts'
-import type { RawClient } from '../support/raw-client.ts'
+import { gaugeOf, hitsOf, until } from '../support/checkers/limit-hits.ts'
+import type { RawClient } from '../support/clients/raw-client.ts'
+import {
+  fetchAll,
+  fetchOnce,
+  produce,
+  startLiveBroker,
+  temporaryFolder,
+} from '../support/fixtures/live-broker.ts'
 
 const MIB = 1 << 20
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { RegistryScene, recordWith } from '../support/registry-scene.ts'
+import { RegistryScene, recordWith } from '../support/fixtures/registry-fixture.ts'
 
 /** Plays a story with one broker that has a low limit. The story returns the refusal that it has provoked. */
 const reach = (limit: string, value: number, story: (scene: RegistryScene) => Promise<{ message: string }>) =>

@@ -4,9 +4,9 @@
  * @module-tag system
  */
 import { expect, onTestFinished, test } from 'vitest'
-import { startBroker } from '../../compat-tests/support/broker.ts'
-import { freePort } from '../../compat-tests/support/process.ts'
-import { until } from '../support/limit-hits.ts'
+import { until } from '../support/checkers/limit-hits.ts'
+import { startBroker } from '../support/harness/broker.ts'
+import { freePort } from '../support/harness/process.ts'
 
 const JUNK = Array(80_000).fill({})
 

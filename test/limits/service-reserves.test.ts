@@ -2,13 +2,13 @@
 import { once } from 'node:events'
 import { connect, createServer, type Socket } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
-import { isServing, startBroker } from '../../compat-tests/support/broker.ts'
-import { freePort } from '../../compat-tests/support/process.ts'
 import { NodeHostProcess } from '../../src/base/node/node-host-process.ts'
 import { forEachConcurrently } from '../../src/base/semaphore.ts'
-import { hitsOf, until } from '../support/limit-hits.ts'
-import { createTopic, produce } from '../support/live-broker.ts'
-import { RawClient } from '../support/raw-client.ts'
+import { hitsOf, until } from '../support/checkers/limit-hits.ts'
+import { RawClient } from '../support/clients/raw-client.ts'
+import { createTopic, produce } from '../support/fixtures/live-broker.ts'
+import { isServing, startBroker } from '../support/harness/broker.ts'
+import { freePort } from '../support/harness/process.ts'
 
 const STREAM = '/events/v1/topics/orders/stream'
 const SYSTEM = { tags: 'system', timeout: 120_000 }

@@ -12,9 +12,9 @@ import { JoinGroup } from '../../src/protocol/messages/join-group.ts'
 import { Metadata } from '../../src/protocol/messages/metadata.ts'
 import { OffsetCommit } from '../../src/protocol/messages/offset-commit.ts'
 import { StreamsGroupHeartbeat } from '../../src/protocol/messages/streams-group-heartbeat.ts'
-import { gaugeOf, hitsOf, until } from '../support/limit-hits.ts'
-import { createTopic, fetchAll, produce, startLiveBroker } from '../support/live-broker.ts'
-import type { RawClient } from '../support/raw-client.ts'
+import { gaugeOf, hitsOf, until } from '../support/checkers/limit-hits.ts'
+import type { RawClient } from '../support/clients/raw-client.ts'
+import { createTopic, fetchAll, produce, startLiveBroker } from '../support/fixtures/live-broker.ts'
 
 test('one topic too many gets POLICY_VIOLATION, whichever API creates it', async () => {
   const { broker, client } = await startLiveBroker({ config: { 'loggerhead.topics.max': 2 } })

@@ -13,7 +13,7 @@ import {
   string,
 } from '../../src/protocol/protobuf/protobuf-message.ts'
 import { ProtobufWriter } from '../../src/protocol/protobuf/protobuf-writer.ts'
-import { StoreBroker } from '../support/store-broker.ts'
+import { StoreBroker } from '../support/fixtures/store-broker.ts'
 
 const REFLECTION = '/grpc.reflection.v1.ServerReflection/ServerReflectionInfo'
 const symbolOfDots = (count: number) => encodeMessage({ symbol: string(4) }, { symbol: '.'.repeat(count) })

@@ -7,7 +7,7 @@
  */
 import { join } from 'node:path'
 import { installLocked } from '../../scripts/install-locked.mjs'
-import { runVitest } from '../support/vitest-run.ts'
+import { runVitest } from '../support/harness/vitest-run.ts'
 
 const here = import.meta.dirname
 // The provider must use the vitest of the repository, so npm must not install a second one as its peer.

@@ -5,7 +5,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { mkdir, rmdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { until } from '../../compat-tests/support/process.ts'
+import { until } from '../support/harness/process.ts'
 
 /**
  * The resources that the tests limit: memory and disk access. The names are those of control groups in

@@ -5,10 +5,10 @@
  * begin new segments and to create topics. When file descriptors are free again, it must accept new clients.
  */
 import { connect, type Socket } from 'node:net'
-import { sleep, until } from '../../compat-tests/support/process.ts'
 import { ApiVersions } from '../../src/protocol/messages/api-versions.ts'
-import { measured, type Report } from '../crash/report.ts'
-import { RawClient } from '../support/raw-client.ts'
+import { RawClient } from '../support/clients/raw-client.ts'
+import { sleep, until } from '../support/harness/process.ts'
+import { measured, type Report } from '../support/harness/report.ts'
 import { LoadedBroker, politeLine, say } from './loaded-broker.ts'
 import { problemsOf } from './polite-client.ts'
 import { batchOf, createTopic, produceOnce } from './requests.ts'

@@ -5,11 +5,11 @@
  */
 import { connect, type Socket } from 'node:net'
 import { networkInterfaces } from 'node:os'
-import { sleep, until } from '../../compat-tests/support/process.ts'
 import { encodeRequest } from '../../src/protocol/header.ts'
 import { ApiVersions } from '../../src/protocol/messages/api-versions.ts'
-import type { Report } from '../crash/report.ts'
-import { RawClient } from '../support/raw-client.ts'
+import { RawClient } from '../support/clients/raw-client.ts'
+import { sleep, until } from '../support/harness/process.ts'
+import type { Report } from '../support/harness/report.ts'
 import { LoadedBroker, mib, politeLine, say } from './loaded-broker.ts'
 import { problemsOf } from './polite-client.ts'
 

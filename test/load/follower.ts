@@ -3,7 +3,7 @@
  * records, or begins again at the start.
  */
 import { batchPositions, lastOffsetOf } from '../../src/protocol/record-batch.ts'
-import type { RawClient } from '../support/raw-client.ts'
+import type { RawClient } from '../support/clients/raw-client.ts'
 import { type FetchShape, fetchOnce } from './requests.ts'
 
 export class Follower {

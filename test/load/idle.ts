@@ -1,10 +1,11 @@
 /** Tests that idle connections take little memory, and do not slow down other clients. */
-import { sleep } from '../../compat-tests/support/process.ts'
+
 import { ApiVersions } from '../../src/protocol/messages/api-versions.ts'
-import { measured, type Report } from '../crash/report.ts'
+import { percentile } from '../support/checkers/trend.ts'
+import { sleep } from '../support/harness/process.ts'
+import { measured, type Report } from '../support/harness/report.ts'
 import { LoadedBroker, mib, say } from './loaded-broker.ts'
 import { problemsOf } from './polite-client.ts'
-import { percentile } from './trend.ts'
 
 const CONNECTIONS = 5_000
 const MEMORY_MIB_MAX = 150

@@ -2,10 +2,11 @@
  * Runs a broker for load tests in a separate process, and measures this process from outside. At the same
  * time, a client sends a few requests, to check that the broker still serves other clients.
  */
-import { type BrokerOptions, type BrokerProcess, createBroker } from '../../compat-tests/support/broker.ts'
-import { freePort, lastLines } from '../../compat-tests/support/process.ts'
-import { type ReadMetric, readPrometheusText } from '../support/prometheus-text.ts'
-import { RawClient } from '../support/raw-client.ts'
+
+import { type ReadMetric, readPrometheusText } from '../support/checkers/prometheus-text.ts'
+import { RawClient } from '../support/clients/raw-client.ts'
+import { type BrokerOptions, type BrokerProcess, createBroker } from '../support/harness/broker.ts'
+import { freePort, lastLines } from '../support/harness/process.ts'
 import { PoliteClient, type PoliteOptions, type PoliteStretch } from './polite-client.ts'
 import { ProcessWatch } from './process-watch.ts'
 import { createTopic } from './requests.ts'

@@ -7,9 +7,10 @@
  * broker and the broker's own limits are added, and the sum is multiplied by 1.5. The kernel must not kill
  * the broker.
  */
-import { sleep } from '../../compat-tests/support/process.ts'
-import type { Report } from '../crash/report.ts'
-import type { RawClient } from '../support/raw-client.ts'
+
+import type { RawClient } from '../support/clients/raw-client.ts'
+import { sleep } from '../support/harness/process.ts'
+import type { Report } from '../support/harness/report.ts'
 import { ControlGroup } from './control-group.ts'
 import { Follower } from './follower.ts'
 import { LoadedBroker, mib, politeLine, say } from './loaded-broker.ts'

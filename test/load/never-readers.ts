@@ -2,8 +2,8 @@
  * Tests consumers that request a lot of data but never read it. The broker must keep their responses in
  * memory, and limits the memory for all these responses together. Other consumers must be as fast as before.
  */
-import { sleep } from '../../compat-tests/support/process.ts'
-import { measured, type Report } from '../crash/report.ts'
+import { sleep } from '../support/harness/process.ts'
+import { measured, type Report } from '../support/harness/report.ts'
 import { Follower } from './follower.ts'
 import { LoadedBroker, mib, politeLine, say } from './loaded-broker.ts'
 import { PacedProducer } from './paced-producer.ts'

@@ -3,7 +3,7 @@
  * producer does not send this batch, but adds its size to `heldBackBytes`. So a test can see whether the
  * broker slows the producer down.
  */
-import type { RawClient } from '../support/raw-client.ts'
+import type { RawClient } from '../support/clients/raw-client.ts'
 import { batchOf, produceOnce } from './requests.ts'
 
 const STEP_MS = 10

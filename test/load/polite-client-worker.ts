@@ -9,10 +9,10 @@
 import { parentPort, workerData } from 'node:worker_threads'
 import { buildBatch, readRecords } from '../../src/protocol/record.ts'
 import { batchPositions } from '../../src/protocol/record-batch.ts'
-import { RawClient } from '../support/raw-client.ts'
+import { percentile } from '../support/checkers/trend.ts'
+import { RawClient } from '../support/clients/raw-client.ts'
 import type { PoliteOptions, PoliteStretch } from './polite-client.ts'
 import { fetchOnce, produceOnce } from './requests.ts'
-import { percentile } from './trend.ts'
 
 /** The default timeout of Kafka's clients. */
 const TIMEOUT_MS = 30_000

@@ -3,7 +3,7 @@
  * time.
  */
 import { readdirSync, readFileSync } from 'node:fs'
-import { growthPerMinute, type Point, percentile } from './trend.ts'
+import { growthPerMinute, type Point, percentile } from '../support/checkers/trend.ts'
 
 const EVERY_MS = 200
 const MIB = 1 << 20

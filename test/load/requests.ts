@@ -4,7 +4,7 @@ import { DeleteTopics } from '../../src/protocol/messages/delete-topics.ts'
 import { Fetch } from '../../src/protocol/messages/fetch.ts'
 import { Produce } from '../../src/protocol/messages/produce.ts'
 import { buildBatch } from '../../src/protocol/record.ts'
-import type { RawClient } from '../support/raw-client.ts'
+import type { RawClient } from '../support/clients/raw-client.ts'
 
 const FETCH_VERSION = 11
 

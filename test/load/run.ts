@@ -8,7 +8,7 @@
  */
 import { parseArgs } from 'node:util'
 import { currentBuild } from '../../scripts/current-build.mjs'
-import { Report } from '../crash/report.ts'
+import { Report } from '../support/harness/report.ts'
 import { fewDescriptors } from './few-descriptors.ts'
 import { connectionFlood } from './flood.ts'
 import { idleConnections } from './idle.ts'

@@ -1,10 +1,10 @@
 /** The requests with which clients flood each service: small and large ones, reads and writes. */
 import { type ClusterNode, host } from '../chaos/cluster.ts'
 import { consolePaths } from '../chaos/onlooker.ts'
-import { NbdClient } from '../support/nbd-client.ts'
-import { NfsClient } from '../support/nfs-client.ts'
-import { PortClient } from '../support/port-client.ts'
-import type { BlobStage } from '../workloads/stage.ts'
+import { NbdClient } from '../support/clients/nbd-client.ts'
+import { NfsClient } from '../support/clients/nfs-client.ts'
+import { PortClient } from '../support/clients/port-client.ts'
+import type { BlobStage } from '../workloads/environment.ts'
 
 export interface Flooder {
   /** Sends the request with a number. Rejects if the service refuses it. */

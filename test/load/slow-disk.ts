@@ -6,9 +6,9 @@
  * The disk is a loop device. A control group limits the speed of the broker's writes to it.
  */
 import { join } from 'node:path'
-import { runOrThrow, sleep } from '../../compat-tests/support/process.ts'
-import { measured, type Report } from '../crash/report.ts'
-import { Volume } from '../crash/volume.ts'
+import { runOrThrow, sleep } from '../support/harness/process.ts'
+import { measured, type Report } from '../support/harness/report.ts'
+import { Volume } from '../support/harness/volume.ts'
 import { ControlGroup } from './control-group.ts'
 import { LoadedBroker, mib, politeLine, say } from './loaded-broker.ts'
 import { PacedProducer } from './paced-producer.ts'

@@ -2,7 +2,7 @@
  * Runs the clients of the soak test. Each client repeats the same work again and again. Each repetition is a
  * turn. If a turn fails, the client reports a problem.
  */
-import { sleep } from '../../compat-tests/support/process.ts'
+
 import { NodeClock } from '../../src/base/node/node-clock.ts'
 import { NodeNetwork } from '../../src/base/node/node-network.ts'
 import { NodeRandom } from '../../src/base/node/node-random.ts'
@@ -14,7 +14,8 @@ import { Producer } from '../../src/client/producer.ts'
 import { createTopics, deleteTopics } from '../../src/client/topics.ts'
 import { ApiVersions } from '../../src/protocol/messages/api-versions.ts'
 import { Fetch } from '../../src/protocol/messages/fetch.ts'
-import { RawClient } from '../support/raw-client.ts'
+import { RawClient } from '../support/clients/raw-client.ts'
+import { sleep } from '../support/harness/process.ts'
 import { batchOf, fetchOnce, produceOnce } from './requests.ts'
 
 const PROBLEMS_MAX = 5

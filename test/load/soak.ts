@@ -3,15 +3,16 @@
  * connections come and go. Small segments cause frequent retention and compaction. The broker's memory, file
  * descriptors and timers must not grow.
  */
-import { sleep } from '../../compat-tests/support/process.ts'
-import { measured, type Report } from '../crash/report.ts'
+
+import { growthPerMinute, type Point, percentile } from '../support/checkers/trend.ts'
+import { sleep } from '../support/harness/process.ts'
+import { measured, type Report } from '../support/harness/report.ts'
 import { Follower } from './follower.ts'
 import { LoadedBroker, mib, politeLine, say } from './loaded-broker.ts'
 import { PacedProducer } from './paced-producer.ts'
 import { problemsOf } from './polite-client.ts'
 import { createTopic } from './requests.ts'
 import { type Actor, groups, keys, tableReaders, topics, visitors } from './soak-actors.ts'
-import { growthPerMinute, type Point, percentile } from './trend.ts'
 
 const SCRAPE_MS = 1_000
 const smallSegments = { 'segment.bytes': '1048576', 'retention.bytes': '4194304' }

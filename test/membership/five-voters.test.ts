@@ -11,10 +11,10 @@ import { FindCoordinator } from '../../src/protocol/messages/find-coordinator.ts
 import { InitProducerId } from '../../src/protocol/messages/init-producer-id.ts'
 import { stateTopic } from '../../src/services/bus/topics.ts'
 import { SERVICES } from '../../src/services/index.ts'
-import { SimulatedHost } from '../simulation/simulation.ts'
-import { runOnTerminal } from '../support/command-line.ts'
-import { playS3, type SendS3 } from '../support/s3-scene.ts'
-import { SimulatedCluster } from '../support/simulated-cluster.ts'
+import { runOnTerminal } from '../support/clients/command-line.ts'
+import { playS3, type SendS3 } from '../support/fixtures/s3-fixture.ts'
+import { SimulatedCluster } from '../support/fixtures/simulated-cluster.ts'
+import { SimulatedHost } from '../support/harness/simulation/simulation.ts'
 
 const FIVE = [1, 2, 3, 4, 5]
 const VOTERS = FIVE.map(id => `${id}@broker-${id}:9093`).join()

@@ -5,9 +5,9 @@ import { ConfigResource } from '../../src/cluster/metadata/metadata.ts'
 import { ErrorCode } from '../../src/protocol/errors.ts'
 import { AlterConfigs } from '../../src/protocol/messages/alter-configs.ts'
 import { CreateTopics } from '../../src/protocol/messages/create-topics.ts'
-import { runOnTerminal } from '../support/command-line.ts'
-import { loggedLines } from '../support/logged-lines.ts'
-import { SimulatedCluster } from '../support/simulated-cluster.ts'
+import { runOnTerminal } from '../support/clients/command-line.ts'
+import { loggedLines } from '../support/fakes/logged-lines.ts'
+import { SimulatedCluster } from '../support/fixtures/simulated-cluster.ts'
 
 const SHAPE = { brokers: 4, settings: { 'loggerhead.balance.delay.ms': 500 } }
 const metadataOf = (cluster: SimulatedCluster) => cluster.brokers.get(2)!.context.cluster.metadata

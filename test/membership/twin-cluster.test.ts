@@ -6,10 +6,10 @@ import { KafkaClient } from '../../src/client/kafka-client.ts'
 import { Reader } from '../../src/client/reader.ts'
 import { CreateTopics } from '../../src/protocol/messages/create-topics.ts'
 import { buildBatch } from '../../src/protocol/record.ts'
-import { SimulatedHost } from '../simulation/simulation.ts'
-import { runOnTerminal } from '../support/command-line.ts'
-import { SimulatedCluster } from '../support/simulated-cluster.ts'
-import { TIERED, TIERING } from '../support/tier-scene.ts'
+import { runOnTerminal } from '../support/clients/command-line.ts'
+import { SimulatedCluster } from '../support/fixtures/simulated-cluster.ts'
+import { TIERED, TIERING } from '../support/fixtures/tier-fixture.ts'
+import { SimulatedHost } from '../support/harness/simulation/simulation.ts'
 
 const FOUNDERS = [1, 2, 3]
 const nodeOf = (cluster: SimulatedCluster, id: number) => cluster.brokers.get(id)!.context.cluster

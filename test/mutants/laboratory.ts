@@ -3,9 +3,9 @@ import { rmSync } from 'node:fs'
 import { cp, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { run } from '../../compat-tests/support/process.ts'
-import type { Effort } from '../support/effort.ts'
-import { root } from '../support/source-files.ts'
+import type { Effort } from '../support/harness/effort.ts'
+import { run } from '../support/harness/process.ts'
+import { root } from '../support/harness/source-files.ts'
 import { type Mutant, mutated } from './mutant.ts'
 
 const copied = [
@@ -17,7 +17,7 @@ const copied = [
   'test/simulation',
   'test/support',
   'test/workloads',
-  'test/storage-crash.test.ts',
+  'test/integration/storage-crash.test.ts',
   '.gitignore',
   'package.json',
   'package-lock.json',
@@ -158,12 +158,12 @@ const testsByFolder = {
     'src/storage/log/truncation.test.ts',
     'src/storage/log/restart.test.ts',
     'src/cluster/partitions/partition.test.ts',
-    'test/storage-crash.test.ts',
+    'test/integration/storage-crash.test.ts',
   ],
   'src/storage/directory/': [
     'src/storage/directory/hard-state.test.ts',
     'src/storage/log/restart.test.ts',
-    'test/storage-crash.test.ts',
+    'test/integration/storage-crash.test.ts',
   ],
   'src/settings/followers.ts': ['test/deletions/differing-settings.test.ts'],
   'src/cli/restore/': ['src/cli/restore'],

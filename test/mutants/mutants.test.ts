@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { root } from '../support/source-files.ts'
+import { root } from '../support/harness/source-files.ts'
 import { failureIn, testsOf } from './laboratory.ts'
 import { mutated } from './mutant.ts'
 import { mutants } from './mutants.ts'

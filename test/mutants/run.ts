@@ -6,10 +6,10 @@
  * failed`.
  */
 import { parseArgs } from 'node:util'
-import { drawFrom } from '../crash/draw.ts'
-import { Report } from '../crash/report.ts'
-import { commitSeed } from '../support/commit.ts'
-import { printLeftOut } from '../support/rotation.ts'
+import { commitSeed } from '../support/harness/commit.ts'
+import { drawFrom } from '../support/harness/draw.ts'
+import { Report } from '../support/harness/report.ts'
+import { printLeftOut } from '../support/harness/rotation.ts'
 import { Laboratory } from './laboratory.ts'
 import { mutants } from './mutants.ts'
 

@@ -1,9 +1,9 @@
 /** Gives every service something to steal and to destroy. */
 import { expect } from 'vitest'
 import { commitOffsets } from '../../src/client/group-offsets.ts'
-import { passwordOf } from '../support/console-users.ts'
-import { NbdClient } from '../support/nbd-client.ts'
-import { NfsClient } from '../support/nfs-client.ts'
+import { NbdClient } from '../support/clients/nbd-client.ts'
+import { NfsClient } from '../support/clients/nfs-client.ts'
+import { passwordOf } from '../support/fixtures/console-users.ts'
 import type { Identity, Target } from './target.ts'
 
 /** The name of one resource of each kind, at which all requests aim. */

@@ -6,9 +6,9 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { allSettings } from '../../src/services/catalogue.ts'
 import { loadConfig } from '../../src/settings/load.ts'
-import { AUTHORIZER, passwordOf, passwordsOf } from '../support/console-users.ts'
-import { NbdClient } from '../support/nbd-client.ts'
-import { NfsClient } from '../support/nfs-client.ts'
+import { NbdClient } from '../support/clients/nbd-client.ts'
+import { NfsClient } from '../support/clients/nfs-client.ts'
+import { AUTHORIZER, passwordOf, passwordsOf } from '../support/fixtures/console-users.ts'
 import { LOCAL, REMOTE, Target, type Visitor } from './target.ts'
 
 const MUTUAL_TLS = { listeners: 'SSL://:0', 'ssl.client.auth': 'required' }

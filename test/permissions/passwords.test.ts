@@ -3,8 +3,8 @@ import { expect, test } from 'vitest'
 import { deleteUser } from '../../src/client/admin/users.ts'
 import { AlterUserScramCredentials } from '../../src/protocol/messages/alter-user-scram-credentials.ts'
 import { ScramMechanism, saltPassword } from '../../src/security/credentials.ts'
-import { CONSOLE_PORT, ConsoleScene } from '../support/console-scene.ts'
-import { basicLogin, passwordOf } from '../support/console-users.ts'
+import { CONSOLE_PORT, ConsoleScene } from '../support/fixtures/console-fixture.ts'
+import { basicLogin, passwordOf } from '../support/fixtures/console-users.ts'
 
 const EVERYTHING = ['console', 'metrics', 'store']
 

@@ -10,7 +10,7 @@ import { Reader } from '../../src/client/reader.ts'
 import { ConfigResource } from '../../src/cluster/metadata/metadata.ts'
 import { DescribeConfigs } from '../../src/protocol/messages/describe-configs.ts'
 import { Operation, PatternType, Permission, ResourceType } from '../../src/security/acl.ts'
-import { SimulatedCluster } from '../support/simulated-cluster.ts'
+import { SimulatedCluster } from '../support/fixtures/simulated-cluster.ts'
 import { guestbook } from './definition.ts'
 
 const NODES = [1, 2, 3]

@@ -5,8 +5,8 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { byEffort } from '../support/effort.ts'
-import { seedsOf } from '../support/seeds.ts'
+import { byEffort } from '../support/harness/effort.ts'
+import { seedsOf } from '../support/harness/seeds.ts'
 import { findFailure } from './failure.ts'
 import { WORKLOADS } from './workloads.ts'
 

@@ -4,14 +4,14 @@
  */
 import { type Clock, pause } from '../../src/base/clock.ts'
 import type { KafkaClient } from '../../src/client/kafka-client.ts'
-import { BackupWitness, type Promised } from '../support/backup-witness.ts'
+import { BackupWitness, type Promised } from '../support/checkers/backup-witness.ts'
 import {
   backUpHost,
   drawOwnNumbers,
   type KeptBackup,
   recoverPartitions,
   restoreHost,
-} from '../support/simulated-restore.ts'
+} from '../support/fixtures/simulated-restore.ts'
 import type { ClusterClients } from './cluster-clients.ts'
 import { type ClusterNode, type ClusterNodes, DIRECTORIES } from './cluster-nodes.ts'
 import { FAULTS_MS } from './fault-plan.ts'

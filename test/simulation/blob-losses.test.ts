@@ -11,19 +11,19 @@ import { AlterPartitionReassignments } from '../../src/protocol/messages/alter-p
 import { IncrementalAlterConfigs } from '../../src/protocol/messages/incremental-alter-configs.ts'
 import { repairPartition } from '../../src/storage/directory/repair.ts'
 import { repairCopy } from '../../src/storage/directory/restore-copy.ts'
-import { blobPartitionOf } from '../support/blob-replicas.ts'
-import { copyFolder } from '../support/copied-folder.ts'
-import { createVolume, NBD_PORT, playExports, volumeOn } from '../support/export-scene.ts'
-import { NbdClient } from '../support/nbd-client.ts'
-import type { SimulatedCluster } from '../support/simulated-cluster.ts'
+import { blobPartitionOf } from '../support/checkers/blob-replicas.ts'
+import { NbdClient } from '../support/clients/nbd-client.ts'
+import { copyFolder } from '../support/fixtures/copied-folder.ts'
+import { createVolume, NBD_PORT, playExports, volumeOn } from '../support/fixtures/export-fixture.ts'
+import type { SimulatedCluster } from '../support/fixtures/simulated-cluster.ts'
 import {
   backUpHost,
   recoverHost,
   recoverPartitions,
   restoreHost,
   snapshotOf,
-} from '../support/simulated-restore.ts'
-import { SimulatedHost } from './simulation.ts'
+} from '../support/fixtures/simulated-restore.ts'
+import { SimulatedHost } from '../support/harness/simulation/simulation.ts'
 
 const TOPIC = '__volume.x'
 const INDEX = '/data/engine-blobs'

@@ -8,7 +8,7 @@ import { SeededRandom } from '../../src/base/random.ts'
 import type { BlobLog, BlobMachine, Transaction, View } from '../../src/blob-log/blob-log.ts'
 import { hasLetter, rangeOf } from '../../src/blob-log/records.ts'
 import { volumes } from '../../src/services/volumes/definition.ts'
-import { SimulatedCluster } from '../support/simulated-cluster.ts'
+import { SimulatedCluster } from '../support/fixtures/simulated-cluster.ts'
 
 /** A value repeats its key, and has this size. Null deletes it. */
 type Changes = Record<string, number | null>

@@ -1,7 +1,7 @@
 /** Looks into the replicas of one blob log in a simulated cluster, and takes their indexes away. */
 import { READER_IDLE_MS } from '../../src/blob-log/node/hosted-replica.ts'
 import { BLOBS_ENGINE_FOLDER } from '../../src/storage/directory/engine-folder.ts'
-import { blobPartitionOf, recordsOf } from '../support/blob-replicas.ts'
+import { blobPartitionOf, recordsOf } from '../support/checkers/blob-replicas.ts'
 import { type ClusterNode, type ClusterNodes, DIRECTORIES } from './cluster-nodes.ts'
 import type { Scene } from './workload.ts'
 

@@ -5,16 +5,16 @@
  * @module-tag system
  */
 import { describe, expect, test } from 'vitest'
-import { byEffort } from '../support/effort.ts'
 import {
   DAY_MS,
   DIRECTORY,
   HOUR_MS,
   problemOf,
   type SignedCertificate,
-} from '../support/memory-acme-server.ts'
-import { forEachSeed } from '../support/seeds.ts'
-import { CertificatesStage, nameOf, type StageOptions } from './certificates-stage.ts'
+} from '../support/fakes/memory-acme-server.ts'
+import { byEffort } from '../support/harness/effort.ts'
+import { forEachSeed } from '../support/harness/seeds.ts'
+import { CertificatesStage, nameOf, type StageOptions } from './certificates-environment.ts'
 
 const SEEDS = byEffort({ quick: 1, ci: 1, long: 10 })
 const MINUTE_MS = 60_000

@@ -11,14 +11,14 @@ import { Producer } from '../../src/client/producer.ts'
 import { Reader } from '../../src/client/reader.ts'
 import { createTopics, deleteTopics, growTopics, trimPartitions } from '../../src/client/topics.ts'
 import { PLANNER_CLIENT_ID } from '../../src/cluster/balance/plan.ts'
-import type { RestoreCheck } from '../workloads/stage.ts'
+import { SimulatedHost, type Simulation } from '../support/harness/simulation/simulation.ts'
+import type { RestoreCheck } from '../workloads/environment.ts'
 import { atPace, partitionsOf, readAll } from '../workloads/topics.ts'
 import { addressOf, type ClusterNodes, nameOf } from './cluster-nodes.ts'
 import { FOUNDERS } from './fault-plan.ts'
 import { contentOf, History, keyOfValue, textOf } from './history.ts'
 import { movePartitions } from './mover.ts'
 import { entriesOf } from './replica-watch.ts'
-import { SimulatedHost, type Simulation } from './simulation.ts'
 
 /** The topics that exist during the whole run, with their settings. */
 export const TOPICS: ReadonlyMap<string, Readonly<Record<string, string>>> = new Map<

@@ -14,6 +14,9 @@ import { type ServedBroker, startServedBroker } from '../../src/server/served-br
 import { allSettings } from '../../src/services/catalogue.ts'
 import { RACK_AWARE_SELECTOR } from '../../src/settings/broker-settings.ts'
 import { loadConfig } from '../../src/settings/load.ts'
+import { SimulatedHost, type Simulation } from '../support/harness/simulation/simulation.ts'
+import { NARROW_LINK, slowDown } from '../support/harness/simulation/slow-links.ts'
+import { VirtualClock } from '../support/harness/simulation/virtual-clock.ts'
 import { ambush } from './ambush.ts'
 import { delayFrames, type Stall } from './delayed-frames.ts'
 import {
@@ -28,9 +31,6 @@ import { FlippedBits } from './flipped-bits.ts'
 import { ForeignCluster } from './foreign-cluster.ts'
 import { makeMistake } from './mistakes.ts'
 import { rollOut } from './rollout.ts'
-import { SimulatedHost, type Simulation } from './simulation.ts'
-import { NARROW_LINK, slowDown } from './slow-links.ts'
-import { VirtualClock } from './virtual-clock.ts'
 
 const CLIENT_PORT = 9092
 const PEER_PORT = 9093

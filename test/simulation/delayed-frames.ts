@@ -9,9 +9,9 @@
  */
 import { pause } from '../../src/base/clock.ts'
 import { TRANSACTION_TOPIC } from '../../src/protocol/internal/topic-names.ts'
+import type { Simulation } from '../support/harness/simulation/simulation.ts'
 import type { ClusterNode, ClusterNodes } from './cluster-nodes.ts'
 import { type Fault, FOUNDERS } from './fault-plan.ts'
-import type { Simulation } from './simulation.ts'
 
 /** Times of the steps, from the beginning of the fault. */
 const STALL_AT = 400

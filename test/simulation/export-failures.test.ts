@@ -4,11 +4,17 @@
  * @module-tag system
  */
 import { expect, test, vi } from 'vitest'
-import { blobReplicaOf } from '../support/blob-replicas.ts'
-import { createFileSystem, createVolume, NBD_PORT, NFS_PORT, playExports } from '../support/export-scene.ts'
-import { NbdClient } from '../support/nbd-client.ts'
-import { NfsClient } from '../support/nfs-client.ts'
-import type { SimulatedCluster } from '../support/simulated-cluster.ts'
+import { blobReplicaOf } from '../support/checkers/blob-replicas.ts'
+import { NbdClient } from '../support/clients/nbd-client.ts'
+import { NfsClient } from '../support/clients/nfs-client.ts'
+import {
+  createFileSystem,
+  createVolume,
+  NBD_PORT,
+  NFS_PORT,
+  playExports,
+} from '../support/fixtures/export-fixture.ts'
+import type { SimulatedCluster } from '../support/fixtures/simulated-cluster.ts'
 
 const [OLD, NEW] = [Buffer.alloc(4_096, 'old'), Buffer.alloc(4_096, 'new')]
 

@@ -5,8 +5,8 @@
  * @module-tag system
  */
 import { describe, expect, test } from 'vitest'
-import { casesByEffort } from '../support/effort.ts'
-import { seedsOf } from '../support/seeds.ts'
+import { casesByEffort } from '../support/harness/effort.ts'
+import { seedsOf } from '../support/harness/seeds.ts'
 import { ClusterRun } from './cluster-run.ts'
 import { findFailure } from './failure.ts'
 

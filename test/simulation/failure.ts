@@ -1,9 +1,10 @@
 /**
  * Plays a run of a cluster. If it fails, looks for fewer faults with which it still fails, and reports.
  */
+
+import type { GossipFault } from '../support/harness/simulation/gossip-faults.ts'
 import { ClusterRun, type RunOptions } from './cluster-run.ts'
 import { describeFault, type Fault } from './fault-plan.ts'
-import type { GossipFault } from './gossip-faults.ts'
 import { TierRun } from './tiers/tier-run.ts'
 import type { Counts } from './workload.ts'
 

@@ -11,8 +11,8 @@ import { nodesOf } from '../../src/cluster/metadata/metadata.ts'
 import { BATCH_HEADER_BYTES, batchBytesOf, lastOffsetOf } from '../../src/protocol/record-batch.ts'
 import type { PartitionLog } from '../../src/storage/log/partition-log.ts'
 import { isNeeded, landedEndOf, verifySegment } from '../../src/storage/log/segment-verification.ts'
+import type { SimulatedHost, Simulation } from '../support/harness/simulation/simulation.ts'
 import type { Fault } from './fault-plan.ts'
-import type { SimulatedHost, Simulation } from './simulation.ts'
 
 interface Node {
   readonly id: number

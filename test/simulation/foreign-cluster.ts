@@ -7,7 +7,7 @@ import type { Random } from '../../src/base/random.ts'
 import { type Broker, startBroker } from '../../src/broker/broker.ts'
 import type { Config } from '../../src/settings/load.ts'
 import { ForeignFolderError } from '../../src/storage/directory/data-folder.ts'
-import { SimulatedHost, type Simulation } from './simulation.ts'
+import { SimulatedHost, type Simulation } from '../support/harness/simulation/simulation.ts'
 
 export class ForeignCluster {
   readonly #hosts: ReadonlyMap<number, SimulatedHost>

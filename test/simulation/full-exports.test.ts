@@ -4,12 +4,18 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { blobPartitionOf, recordsOf } from '../support/blob-replicas.ts'
-import { createFileSystem, createVolume, NBD_PORT, NFS_PORT, playExports } from '../support/export-scene.ts'
-import { loggedLines } from '../support/logged-lines.ts'
-import { NbdClient } from '../support/nbd-client.ts'
-import { NfsClient } from '../support/nfs-client.ts'
-import type { SimulatedCluster } from '../support/simulated-cluster.ts'
+import { blobPartitionOf, recordsOf } from '../support/checkers/blob-replicas.ts'
+import { NbdClient } from '../support/clients/nbd-client.ts'
+import { NfsClient } from '../support/clients/nfs-client.ts'
+import { loggedLines } from '../support/fakes/logged-lines.ts'
+import {
+  createFileSystem,
+  createVolume,
+  NBD_PORT,
+  NFS_PORT,
+  playExports,
+} from '../support/fixtures/export-fixture.ts'
+import type { SimulatedCluster } from '../support/fixtures/simulated-cluster.ts'
 
 const DATA = Buffer.alloc(128 << 10, 'x')
 const settings = {

@@ -18,7 +18,7 @@ import {
 import type { KafkaClient } from '../../src/client/kafka-client.ts'
 import { keyOf, type TopicPartition } from '../../src/client/topic-partition.ts'
 import { KafkaError } from '../../src/protocol/errors.ts'
-import type { RestoreCheck } from '../workloads/stage.ts'
+import type { RestoreCheck } from '../workloads/environment.ts'
 import { type ClusterClients, PARTITIONS } from './cluster-clients.ts'
 import { GroupHistory } from './group-history.ts'
 import type { Scene, Workload } from './workload.ts'

@@ -14,11 +14,11 @@ import { isRemoved, type Metadata } from '../../src/cluster/metadata/metadata.ts
 import { METADATA_TOPIC } from '../../src/protocol/internal/topic-names.ts'
 import { AddRaftVoter } from '../../src/protocol/messages/add-raft-voter.ts'
 import { RemoveRaftVoter } from '../../src/protocol/messages/remove-raft-voter.ts'
-import { runOnTerminal } from '../support/command-line.ts'
+import { runOnTerminal } from '../support/clients/command-line.ts'
+import type { Simulation } from '../support/harness/simulation/simulation.ts'
 import type { ClusterClients } from './cluster-clients.ts'
 import type { ClusterNode, ClusterNodes } from './cluster-nodes.ts'
 import { DEPARTURES, describeFault, type Fault, type MemberChange } from './fault-plan.ts'
-import type { Simulation } from './simulation.ts'
 
 const RETRY_MS = 500
 /** If the metadata does not change for this time, the balancer has nothing left to do. */

@@ -8,9 +8,9 @@ import type { Random } from '../../src/base/random.ts'
 import { describePositions } from '../../src/cluster/membership/rollbacks.ts'
 import { METADATA_TOPIC } from '../../src/protocol/internal/topic-names.ts'
 import { DataFolderError, listPartitionFolders } from '../../src/storage/directory/data-folder.ts'
+import { cutLog, restoreSnapshot, takeSnapshot } from '../support/harness/simulation/operator.ts'
 import type { ClusterNode, ClusterNodes } from './cluster-nodes.ts'
 import type { Fault } from './fault-plan.ts'
-import { cutLog, restoreSnapshot, takeSnapshot } from './operator.ts'
 import { truncateFile } from './truncated-files.ts'
 
 export const MISTAKES = [

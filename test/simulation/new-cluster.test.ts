@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { silentLogger } from '../../src/base/logger.ts'
 import { startBroker } from '../../src/broker/broker.ts'
 import { nodeConfigOf, peerHostOf } from '../../src/embedded/cluster-options.ts'
-import { SimulatedHost, Simulation } from './simulation.ts'
+import { SimulatedHost, Simulation } from '../support/harness/simulation/simulation.ts'
 
 const NODE_IDS = [1, 2, 3]
 

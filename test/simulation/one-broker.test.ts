@@ -17,9 +17,9 @@ import { Producer } from '../../src/client/producer.ts'
 import { Reader } from '../../src/client/reader.ts'
 import { createTopics } from '../../src/client/topics.ts'
 import { configOf } from '../../src/embedded/broker-options.ts'
-import { casesByEffort } from '../support/effort.ts'
-import { forEachSeed } from '../support/seeds.ts'
-import { SimulatedHost, Simulation } from './simulation.ts'
+import { casesByEffort } from '../support/harness/effort.ts'
+import { forEachSeed } from '../support/harness/seeds.ts'
+import { SimulatedHost, Simulation } from '../support/harness/simulation/simulation.ts'
 
 const RUNS = casesByEffort({ quick: 1, ci: 20, long: 500 })
 const TOPIC = 'events'

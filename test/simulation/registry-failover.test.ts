@@ -7,8 +7,8 @@ import { expect, test, vi } from 'vitest'
 import { PeerMethod } from '../../src/cluster/links/peer-methods.ts'
 import { KafkaError } from '../../src/protocol/errors.ts'
 import { records } from '../../src/services/registry/state/records.ts'
-import { interceptCalls } from '../support/intercept-calls.ts'
-import { RegistryScene } from '../support/registry-scene.ts'
+import { RegistryScene } from '../support/fixtures/registry-fixture.ts'
+import { interceptCalls } from '../support/harness/intercept-calls.ts'
 
 /** Plays a story with a broker that has no replica of `_schemas`, and has not read it yet. */
 function play(story: (scene: RegistryScene, outsider: number) => Promise<void>): Promise<void> {

@@ -22,8 +22,8 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
+import { GOSSIP_FAULTS } from '../support/harness/simulation/gossip-faults.ts'
 import { findFailure } from './failure.ts'
-import { GOSSIP_FAULTS } from './gossip-faults.ts'
 import type { Counts } from './workload.ts'
 
 const { values } = parseArgs({

@@ -26,12 +26,12 @@ import {
   int64,
   type ProtobufFields,
 } from '../../src/protocol/protobuf/protobuf-message.ts'
-import { PortClient, type SentHeaders } from '../support/port-client.ts'
-import { callStore, post } from '../support/store-calls.ts'
-import type { RestoreCheck } from '../workloads/stage.ts'
+import { findMisfit, type Operation } from '../support/checkers/linearizability.ts'
+import { PortClient, type SentHeaders } from '../support/clients/port-client.ts'
+import { callStore, post } from '../support/clients/store-calls.ts'
+import type { RestoreCheck } from '../workloads/environment.ts'
 import { type ClusterNode, type ClusterNodes, storeAddressOf } from './cluster-nodes.ts'
 import type { Stall } from './delayed-frames.ts'
-import { findMisfit, type Operation } from './linearizability.ts'
 import type { Scene, Workload } from './workload.ts'
 
 const CLIENTS = 3

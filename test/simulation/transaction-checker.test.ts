@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { type LogItem, resolveTransactions } from '../support/transaction-log.ts'
+import { type LogItem, resolveTransactions } from '../support/checkers/transaction-log.ts'
 import {
   findOffsetFault,
   findReadingFault,

@@ -6,7 +6,7 @@
  * which its client has sent them. If nobody has told the client how the transaction has ended, both ways are
  * right.
  */
-import type { Entry, LoggedTransaction } from '../support/transaction-log.ts'
+import type { Entry, LoggedTransaction } from '../support/checkers/transaction-log.ts'
 
 export interface SentTransaction {
   readonly transactionalId: string

@@ -20,7 +20,7 @@ import { createTopics, deleteTopics, growTopics } from '../../src/client/topics.
 import { KafkaError } from '../../src/protocol/errors.ts'
 import { TRANSACTION_TOPIC } from '../../src/protocol/internal/topic-names.ts'
 import { buildBatch } from '../../src/protocol/record.ts'
-import { TransactionalClient } from '../support/transactional-client.ts'
+import { TransactionalClient } from '../support/clients/transactional-client.ts'
 import { type ClusterClients, PARTITIONS } from './cluster-clients.ts'
 import type { ClusterNodes } from './cluster-nodes.ts'
 import type { Stall } from './delayed-frames.ts'

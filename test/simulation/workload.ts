@@ -5,12 +5,12 @@
  *     start ─► run, during the faults ─► settle ─► findUnsettled ─► stop ─► check ─► finish
  */
 import type { Broker } from '../../src/broker/broker.ts'
-import type { RestoreCheck, Stage } from '../workloads/stage.ts'
+import type { Simulation } from '../support/harness/simulation/simulation.ts'
+import type { RestoreCheck, Stage } from '../workloads/environment.ts'
 import type { ClusterClients } from './cluster-clients.ts'
 import type { ClusterNodes } from './cluster-nodes.ts'
 import type { Stall } from './delayed-frames.ts'
 import type { Fault } from './fault-plan.ts'
-import type { Simulation } from './simulation.ts'
 
 /** Returns why the caller must wait longer, or undefined if it need not. */
 export type FindReason = () => Promise<string | undefined> | string | undefined

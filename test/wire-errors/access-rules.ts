@@ -2,7 +2,7 @@
 import { DeleteGroups } from '../../src/protocol/messages/delete-groups.ts'
 import { DeleteTopics } from '../../src/protocol/messages/delete-topics.ts'
 import { DescribeAcls } from '../../src/protocol/messages/describe-acls.ts'
-import type { WireError } from './stage.ts'
+import type { WireError } from './environment.ts'
 
 const everything = {
   resourceTypeFilter: 1,

@@ -18,7 +18,7 @@ import { UnregisterBroker } from '../../src/protocol/messages/unregister-broker.
 import { UnregisterController } from '../../src/protocol/messages/unregister-controller.ts'
 import { UpdateFeatures } from '../../src/protocol/messages/update-features.ts'
 import { type EncodableRequestOf, ZERO_UUID } from '../../src/protocol/schema.ts'
-import type { Stage, WireError } from './stage.ts'
+import type { Stage, WireError } from './environment.ts'
 
 type Ask = Awaited<ReturnType<Stage['start']>>
 type NewTopic = EncodableRequestOf<typeof CreateTopics>['topics'][number]

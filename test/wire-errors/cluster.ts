@@ -4,7 +4,7 @@ import { DescribeQuorum } from '../../src/protocol/messages/describe-quorum.ts'
 import { ElectLeaders } from '../../src/protocol/messages/elect-leaders.ts'
 import { Produce } from '../../src/protocol/messages/produce.ts'
 import { buildBatch } from '../../src/protocol/record.ts'
-import type { Stage, WireError } from './stage.ts'
+import type { Stage, WireError } from './environment.ts'
 
 type Ask = Awaited<ReturnType<Stage['start']>>
 

@@ -11,8 +11,8 @@ import { OffsetDelete } from '../../src/protocol/messages/offset-delete.ts'
 import { StreamsGroupHeartbeat } from '../../src/protocol/messages/streams-group-heartbeat.ts'
 import { SyncGroup } from '../../src/protocol/messages/sync-group.ts'
 import type { EncodableRequestOf } from '../../src/protocol/schema.ts'
-import { subscription } from '../support/group-script.ts'
-import type { Stage, WireError } from './stage.ts'
+import { subscription } from '../support/harness/group-script.ts'
+import type { Stage, WireError } from './environment.ts'
 
 type Ask = Awaited<ReturnType<Stage['start']>>
 

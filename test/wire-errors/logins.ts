@@ -2,7 +2,7 @@
 import { AlterUserScramCredentials } from '../../src/protocol/messages/alter-user-scram-credentials.ts'
 import { SaslAuthenticate } from '../../src/protocol/messages/sasl-authenticate.ts'
 import { SaslHandshake } from '../../src/protocol/messages/sasl-handshake.ts'
-import type { WireError } from './stage.ts'
+import type { WireError } from './environment.ts'
 
 const deletion = (name: string, mechanism: number) => ({ deletions: [{ name, mechanism }], upsertions: [] })
 

@@ -7,7 +7,7 @@ import { Metadata } from '../../src/protocol/messages/metadata.ts'
 import { Produce } from '../../src/protocol/messages/produce.ts'
 import { type BatchOptions, buildBatch } from '../../src/protocol/record.ts'
 import type { EncodableRequestOf } from '../../src/protocol/schema.ts'
-import type { Stage, WireError } from './stage.ts'
+import type { Stage, WireError } from './environment.ts'
 
 type Ask = Awaited<ReturnType<Stage['start']>>
 type ProduceRequest = EncodableRequestOf<typeof Produce>

@@ -4,7 +4,7 @@ import { FindCoordinator } from '../../src/protocol/messages/find-coordinator.ts
 import { InitializeShareGroupState } from '../../src/protocol/messages/initialize-share-group-state.ts'
 import { ShareAcknowledge } from '../../src/protocol/messages/share-acknowledge.ts'
 import { ShareFetch } from '../../src/protocol/messages/share-fetch.ts'
-import type { Stage, WireError } from './stage.ts'
+import type { Stage, WireError } from './environment.ts'
 
 const SETTINGS = {
   'offsets.topic.num.partitions': 1,

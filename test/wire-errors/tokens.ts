@@ -5,7 +5,7 @@ import { ExpireDelegationToken } from '../../src/protocol/messages/expire-delega
 import { RenewDelegationToken } from '../../src/protocol/messages/renew-delegation-token.ts'
 import { SaslAuthenticate } from '../../src/protocol/messages/sasl-authenticate.ts'
 import { SaslHandshake } from '../../src/protocol/messages/sasl-handshake.ts'
-import type { Stage, WireError } from './stage.ts'
+import type { Stage, WireError } from './environment.ts'
 
 const withTokens: BrokerOptions['config'] = {
   'listener.security.protocol.map': 'PLAINTEXT:SASL_PLAINTEXT',

@@ -12,7 +12,7 @@ import { TxnOffsetCommit } from '../../src/protocol/messages/txn-offset-commit.t
 import { WriteTxnMarkers } from '../../src/protocol/messages/write-txn-markers.ts'
 import { buildBatch } from '../../src/protocol/record.ts'
 import type { Producer } from '../../src/protocol/record-batch.ts'
-import type { Stage, WireError } from './stage.ts'
+import type { Stage, WireError } from './environment.ts'
 
 type Ask = Awaited<ReturnType<Stage['start']>>
 

@@ -2,7 +2,7 @@
 import { pause } from '../../src/base/clock.ts'
 import type { KafkaClient } from '../../src/client/kafka-client.ts'
 import { KafkaError } from '../../src/protocol/errors.ts'
-import { rest, type Stage } from './stage.ts'
+import { rest, type Stage } from './environment.ts'
 
 const PAUSE_MS = 200
 

@@ -4,9 +4,9 @@
  * because they cannot talk to a bare server.
  */
 import { join } from 'node:path'
-import { toolClasses } from '../../../compat-tests/support/kafka-jars.ts'
-import { runOrThrow } from '../../../compat-tests/support/process.ts'
 import { installLocked } from '../../../scripts/install-locked.mjs'
+import { toolClasses } from '../../../test/support/harness/kafka-jars.ts'
+import { runOrThrow } from '../../../test/support/harness/process.ts'
 import type { Broker } from '../../brokers.ts'
 import { node, repository } from '../../install.ts'
 import { javaArguments } from '../../kafka-release.ts'

@@ -2,7 +2,7 @@
  * Rows about consumer groups with `group.protocol=consumer`. Their times consist of waiting for heartbeats,
  * and hardly of CPU time. So one round that does not count is all their warm-up.
  */
-import { freePort, sleep } from '../../../compat-tests/support/process.ts'
+import { freePort, sleep } from '../../../test/support/harness/process.ts'
 import type { Broker, Recipe } from '../../brokers.ts'
 import type { Must } from '../../finding.ts'
 import { load } from '../../load.ts'

@@ -3,7 +3,7 @@
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { runOrThrow, sleep } from '../../../compat-tests/support/process.ts'
+import { runOrThrow, sleep } from '../../../test/support/harness/process.ts'
 import type { Broker, Recipe } from '../../brokers.ts'
 import { node, packageIn, repository } from '../../install.ts'
 import { load } from '../../load.ts'

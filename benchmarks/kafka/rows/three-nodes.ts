@@ -3,10 +3,11 @@
  * load the first node leads all of them, because the load generator talks to one broker. CPU time is that of
  * all nodes.
  */
-import { until } from '../../../compat-tests/support/process.ts'
+
 import type { KafkaClient } from '../../../src/client/kafka-client.ts'
 import { Producer } from '../../../src/client/producer.ts'
 import { createTopics } from '../../../src/client/topics.ts'
+import { until } from '../../../test/support/harness/process.ts'
 import type { Broker } from '../../brokers.ts'
 import type { Must } from '../../finding.ts'
 import { contenders } from '../bench.ts'

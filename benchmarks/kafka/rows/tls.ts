@@ -1,7 +1,7 @@
 /** Rows about encryption and logins. */
 import { setPriority } from 'node:os'
-import { freePort } from '../../../compat-tests/support/process.ts'
 import { KafkaClient } from '../../../src/client/kafka-client.ts'
+import { freePort } from '../../../test/support/harness/process.ts'
 import { contenders, type Server } from '../bench.ts'
 import { world } from '../client.ts'
 import { compare, inTurn, warmUp } from '../turns.ts'

@@ -10,7 +10,7 @@ import {
   TxnRequest,
   TxnResponse,
 } from '../../../src/kv/messages.ts'
-import { callStore } from '../../../test/support/store-calls.ts'
+import { callStore } from '../../../test/support/clients/store-calls.ts'
 import { type Finding, median } from '../../finding.ts'
 import type { RegionRow, Sizes } from './rows.ts'
 import { keyOf, SplitStore, times } from './split-store.ts'

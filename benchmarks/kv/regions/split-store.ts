@@ -1,8 +1,8 @@
 /** A key-value store with regions in a simulated cluster, and the clients that the rows load it with. */
 import { PutRequest, PutResponse } from '../../../src/kv/messages.ts'
 import type { KvStore } from '../../../src/kv/server/kv-store.ts'
-import { type ClusterShape, SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
-import { callStore } from '../../../test/support/store-calls.ts'
+import { callStore } from '../../../test/support/clients/store-calls.ts'
+import { type ClusterShape, SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 
 const VALUE = Buffer.alloc(100, 'x')
 /** Time in which new replicas catch up and leaders settle. */

@@ -6,8 +6,8 @@
  */
 import { placeReplicas } from '../../../src/cluster/controller/placement.ts'
 import { newUuid } from '../../../src/protocol/uuid.ts'
-import type { SimulatedHost } from '../../../test/simulation/simulation.ts'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
+import type { SimulatedHost } from '../../../test/support/harness/simulation/simulation.ts'
 import { addPartitions, controllerOf, placeable, QUIET } from '../large-cluster.ts'
 import { figure, type Row, type Scenario } from '../scenario.ts'
 

@@ -1,6 +1,6 @@
 /** Counts the frames that brokers send to each other: while the cluster is idle, and for a request. */
 import { ListOffsets } from '../../../src/protocol/messages/list-offsets.ts'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { controllerOf, QUIET } from '../large-cluster.ts'
 import type { Row, Scenario } from '../scenario.ts'
 

@@ -2,7 +2,7 @@
 import { placeReplicas } from '../../../src/cluster/controller/placement.ts'
 import { Metadata } from '../../../src/protocol/messages/metadata.ts'
 import { newUuid } from '../../../src/protocol/uuid.ts'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { addPartitions, controllerOf, placeable, QUIET } from '../large-cluster.ts'
 import type { Row, Scenario } from '../scenario.ts'
 

@@ -5,6 +5,8 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { KafkaClient } from '../../../src/client/kafka-client.ts'
+import { Producer } from '../../../src/client/producer.ts'
 import {
   freePort,
   freePorts,
@@ -13,10 +15,7 @@ import {
   runOrThrow,
   sleep,
   until,
-} from '../../../compat-tests/support/process.ts'
-
-import { KafkaClient } from '../../../src/client/kafka-client.ts'
-import { Producer } from '../../../src/client/producer.ts'
+} from '../../../test/support/harness/process.ts'
 import { world } from '../../kafka/client.ts'
 import { buildLoad, load } from '../../load.ts'
 import type { Row, Scenario } from '../scenario.ts'

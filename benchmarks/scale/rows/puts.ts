@@ -4,7 +4,7 @@
  */
 import { PutRequest } from '../../../src/kv/messages.ts'
 import { encodeMessage } from '../../../src/protocol/protobuf/protobuf-message.ts'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { controllerOf, QUIET } from '../large-cluster.ts'
 import type { Row, Scenario } from '../scenario.ts'
 

@@ -1,6 +1,6 @@
 /** Measures how three replicas that are all damaged repair each other, and how long a consumer waits. */
-import { DamagedPartition, UNCACHED } from '../../../test/support/damaged-partition.ts'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { DamagedPartition, UNCACHED } from '../../../test/support/fixtures/damaged-partition.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import type { Scenario } from '../scenario.ts'
 
 const BATCHES = 35

@@ -14,7 +14,7 @@ import { DescribeTopicPartitions } from '../../../src/protocol/messages/describe
 import { ElectLeaders } from '../../../src/protocol/messages/elect-leaders.ts'
 import { Metadata } from '../../../src/protocol/messages/metadata.ts'
 import { newUuid } from '../../../src/protocol/uuid.ts'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { addPartitions, controllerOf, placeable, QUIET } from '../large-cluster.ts'
 import { figure, type Row, type Scenario, type Size } from '../scenario.ts'
 

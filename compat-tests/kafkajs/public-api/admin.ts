@@ -1,6 +1,6 @@
 /** Calls each method of kafkajs's admin client with all its options. */
 import type kafkajs from 'kafkajs'
-import { until } from '../../support/process.ts'
+import { until } from '../../../test/support/harness/process.ts'
 import type { Declare } from '../../support/scenario.ts'
 import { consume, createTopic, errorOf, withAdmin, withProducer } from '../client.ts'
 import { connectObserved, observedTable } from './observation.ts'

@@ -1,6 +1,6 @@
 /** Tests how kafkajs's consumer subscribes, delivers records and commits. */
 import type kafkajs from 'kafkajs'
-import { until } from '../../support/process.ts'
+import { until } from '../../../test/support/harness/process.ts'
 import type { Declare } from '../../support/scenario.ts'
 import { createTopic, errorOf, withAdmin, withProducer } from '../client.ts'
 import { connectObserved } from './observation.ts'

@@ -2,7 +2,7 @@
  * Tests how kafkajs consumers share partitions in a group, and every event that the clients of kafkajs emit.
  */
 import kafkajs from 'kafkajs'
-import { until } from '../../support/process.ts'
+import { until } from '../../../test/support/harness/process.ts'
 import type { Declare } from '../../support/scenario.ts'
 import { createTopic, withAdmin, withProducer } from '../client.ts'
 import { connectObserved, observedTable } from './observation.ts'

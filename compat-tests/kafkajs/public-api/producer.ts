@@ -1,6 +1,6 @@
 /** Tests all functions of kafkajs's producer except transactions, which transactions.ts tests. */
 import type kafkajs from 'kafkajs'
-import { until } from '../../support/process.ts'
+import { until } from '../../../test/support/harness/process.ts'
 import type { Declare } from '../../support/scenario.ts'
 import { consume, consumeUntil, createTopic, errorOf, withAdmin, withProducer } from '../client.ts'
 import { connectObserved, observedTable } from './observation.ts'

@@ -1,5 +1,5 @@
 // Judges histories of keys with porcupine, a checker for linearizability. Each line of the input is a history
-// in JSON, with the fields of `Operation` in test/simulation/linearizability.ts. The answer to each line is
+// in JSON, with the fields of `Operation` in test/support/checkers/linearizability.ts. The answer to each line is
 // `true` if the history is linearizable, and `false` if not.
 package main
 

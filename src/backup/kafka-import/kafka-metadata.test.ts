@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { listKafkaFiles, readKafkaFile } from '../../../test/support/kafka-log.ts'
+import { listKafkaFiles, readKafkaFile } from '../../../test/support/fixtures/kafka-log.ts'
 import { CorruptionError, replaceFile } from '../../base/disk.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { ConfigResource } from '../../cluster/metadata/metadata.ts'

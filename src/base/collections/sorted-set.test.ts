@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { seed } from '../../../test/support/seeds.ts'
+import { seed } from '../../../test/support/harness/seeds.ts'
 import { SeededRandom } from '../random.ts'
 import { SortedSet } from './sorted-set.ts'
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { callFrames, callHeaders, FrameClient, PREFACE } from '../../../test/support/frame-client.ts'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
+import { callFrames, callHeaders, FrameClient, PREFACE } from '../../../test/support/clients/frame-client.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import { SeededRandom } from '../random.ts'
 import { CERTIFICATE_SUBJECT, CLIENT_HOST, type RpcMethod } from '../rpc.ts'
 import { frameMessage } from './grpc-messages.ts'

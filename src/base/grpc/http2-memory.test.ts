@@ -8,8 +8,8 @@ import {
   FrameClient,
   PREFACE,
   type ReceivedFrame,
-} from '../../../test/support/frame-client.ts'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
+} from '../../../test/support/clients/frame-client.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import type { RpcMethod, StreamedBytes } from '../rpc.ts'
 import { frameMessage, GrpcError } from './grpc-messages.ts'
 import { GrpcServer } from './grpc-server.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { SimulatedHost, Simulation } from '../../../test/simulation/simulation.ts'
-import { MemorySink, SINK_IP } from '../../../test/support/memory-sink.ts'
+import { MemorySink, SINK_IP } from '../../../test/support/fakes/memory-sink.ts'
+import { SimulatedHost, Simulation } from '../../../test/support/harness/simulation/simulation.ts'
 import { pause } from '../clock.ts'
 import { HttpClient, type OutgoingRequest } from './http-client.ts'
 

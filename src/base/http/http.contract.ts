@@ -3,9 +3,9 @@
  * HTTP/1.1 and HTTP/2, and with `MemoryHttpServer`.
  */
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { admitAll } from '../../../test/support/admit-all.ts'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
-import { PortClient, type SentHeaders } from '../../../test/support/port-client.ts'
+import { PortClient, type SentHeaders } from '../../../test/support/clients/port-client.ts'
+import { admitAll } from '../../../test/support/fakes/admit-all.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import type { Clock } from '../clock.ts'
 import type { Address, Network } from '../network.ts'
 import { DEFAULT_RPC_LIMITS, type RpcMethod } from '../rpc.ts'

@@ -1,7 +1,7 @@
 /**
  * The interface to a server that speaks HTTP/1.1, HTTP/2 and gRPC on one port.
- * `base/node/http/node-http-server` implements it with sockets, and `test/support/memory-http-server` for a
- * network in memory.
+ * `base/node/http/node-http-server` implements it with sockets, and `test/support/fakes/memory-http-server`
+ * for a network in memory.
  *
  * A handler sees the same request with both versions of HTTP. Bodies are streams in both directions, so the
  * memory for a request does not depend on their size.

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { seed } from '../../../test/support/seeds.ts'
+import { seed } from '../../../test/support/harness/seeds.ts'
 import { type Json, JsonError, JsonNumber, JsonParser, parseJson, printJson } from './json-parser.ts'
 
 /** Returns a value as `JSON.parse` does. */

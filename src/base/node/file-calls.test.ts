@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import { retryingOn } from './file-calls.ts'
 
 const refusal = (code: string) => Object.assign(new Error(code), { code })

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test } from 'vitest'
-import { NameServer } from '../../../test/support/name-server.ts'
+import { NameServer } from '../../../test/support/fakes/name-server.ts'
 import { cancelLookups, lookUpIn, type NameSources } from './host-lookup.ts'
 
 const KUBERNETES = 'search shop.svc.cluster.local svc.cluster.local\nnameserver 10.96.0.10\noptions ndots:5\n'

@@ -1,6 +1,6 @@
 import type { LookupAddress } from 'node:dns'
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import { NAMES_MAX, NameCache, STALE_AFTER_MS } from './name-cache.ts'
 
 const at = (address: string) => [{ address, family: 4 }]

@@ -2,9 +2,9 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import { temporaryFolder } from '../../../test/support/live-broker.ts'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
-import { NameServer } from '../../../test/support/name-server.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
+import { NameServer } from '../../../test/support/fakes/name-server.ts'
+import { temporaryFolder } from '../../../test/support/fixtures/live-broker.ts'
 import { NodeDns } from './node-dns.ts'
 
 const NAME = '_acme-challenge.a.kafka.example.test'

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { expect, onTestFinished, test } from 'vitest'
-import { certificateText } from '../../../test/support/certificates.ts'
+import { certificateText } from '../../../test/support/fixtures/certificates.ts'
 import { readDocument } from './read-document.ts'
 
 const limits = { timeoutMs: 10_000, bytesMax: 1_000 }

@@ -1,6 +1,6 @@
 /** Tests the ordinary sockets that Bun and Deno get, in Node. compat-tests/runtimes has the real ones. */
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest'
-import { certificateText } from '../../../test/support/certificates.ts'
+import { certificateText } from '../../../test/support/fixtures/certificates.ts'
 import type { Connection } from '../network.ts'
 import { NodeNetwork } from './node-network.ts'
 

@@ -1,7 +1,7 @@
 import { connect, Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import { certificateText } from '../../../test/support/certificates.ts'
+import { certificateText } from '../../../test/support/fixtures/certificates.ts'
 import { invariant } from '../assert.ts'
 import type { Connection, ConnectionEvents } from '../network.ts'
 import type { TlsServer } from '../tls.ts'

@@ -1,6 +1,6 @@
 import { createServer } from 'node:net'
 import { afterEach, describe, expect, test } from 'vitest'
-import { certificateText } from '../../../test/support/certificates.ts'
+import { certificateText } from '../../../test/support/fixtures/certificates.ts'
 import { describeNetwork } from '../network.contract.ts'
 import type { ConnectionEvents, Listener } from '../network.ts'
 import type { TlsClient, TlsContext, TlsServer } from '../tls.ts'

@@ -1,7 +1,7 @@
 import { statfs } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { expect, test } from 'vitest'
-import { until } from '../../../test/support/limit-hits.ts'
+import { until } from '../../../test/support/checkers/limit-hits.ts'
 import {
   createTopic,
   fetchAll,
@@ -9,7 +9,7 @@ import {
   produce,
   startLiveBroker,
   temporaryFolder,
-} from '../../../test/support/live-broker.ts'
+} from '../../../test/support/fixtures/live-broker.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { DeleteTopics } from '../../protocol/messages/delete-topics.ts'
 import { Produce } from '../../protocol/messages/produce.ts'

@@ -1,7 +1,12 @@
 import { expect, test } from 'vitest'
-import { createTopic, type LiveBroker, produce, startLiveBroker } from '../../../test/support/live-broker.ts'
-import { append, type OneLog, openOneLog } from '../../../test/support/one-log.ts'
-import { readPrometheusText } from '../../../test/support/prometheus-text.ts'
+import { readPrometheusText } from '../../../test/support/checkers/prometheus-text.ts'
+import {
+  createTopic,
+  type LiveBroker,
+  produce,
+  startLiveBroker,
+} from '../../../test/support/fixtures/live-broker.ts'
+import { append, type OneLog, openOneLog } from '../../../test/support/fixtures/one-log.ts'
 import { HyperLogLog } from '../../base/collections/hyper-log-log.ts'
 import type { Logger } from '../../base/logger.ts'
 import { silentLogger } from '../../base/logger.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 
 test('a broker that becomes the controller while it waits for one serves the request itself', () =>
   SimulatedCluster.play(async cluster => {

@@ -3,7 +3,7 @@
  */
 
 import { expect, test } from 'vitest'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { TurnBudget } from '../../base/clock.ts'
 import { newPartition } from '../../cluster/metadata/metadata-records.ts'
 import { decode } from '../../protocol/codec.ts'

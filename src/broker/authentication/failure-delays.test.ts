@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import { FailureDelays } from './failure-delays.ts'
 
 test('each failure from an address doubles the delay, until it has had none for a minute', async () => {

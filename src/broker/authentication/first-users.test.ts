@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest'
-import { startLiveBroker } from '../../../test/support/live-broker.ts'
-import { RawClient } from '../../../test/support/raw-client.ts'
+import { RawClient } from '../../../test/support/clients/raw-client.ts'
+import { startLiveBroker } from '../../../test/support/fixtures/live-broker.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { createCluster } from '../../index.ts'
 import { AlterUserScramCredentials } from '../../protocol/messages/alter-user-scram-credentials.ts'

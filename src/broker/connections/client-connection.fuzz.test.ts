@@ -3,10 +3,10 @@
  * throttled, stall and leave. Those that behave must be served, and no memory may stay counted.
  */
 import { expect, test } from 'vitest'
-import { byEffort } from '../../../test/support/effort.ts'
-import { FakeConnection } from '../../../test/support/fake-connection.ts'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
-import { forEachSeed } from '../../../test/support/seeds.ts'
+import { FakeConnection } from '../../../test/support/fakes/fake-connection.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
+import { byEffort } from '../../../test/support/harness/effort.ts'
+import { forEachSeed } from '../../../test/support/harness/seeds.ts'
 import { BufferPool } from '../../base/buffer-pool.ts'
 import { silentLogger } from '../../base/logger.ts'
 import { READ_BYTES_MIN } from '../../base/network.ts'

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { FakeConnection } from '../../../test/support/fake-connection.ts'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
+import { FakeConnection } from '../../../test/support/fakes/fake-connection.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import { silentLogger } from '../../base/logger.ts'
 import { LimitHits } from '../../settings/limit-hits.ts'
 import { loadConfig } from '../../settings/load.ts'

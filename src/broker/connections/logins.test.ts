@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from 'vitest'
-import { type LiveBroker, startLiveBroker } from '../../../test/support/live-broker.ts'
-import { readPrometheusText } from '../../../test/support/prometheus-text.ts'
+import { readPrometheusText } from '../../../test/support/checkers/prometheus-text.ts'
+import { type LiveBroker, startLiveBroker } from '../../../test/support/fixtures/live-broker.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { AlterClientQuotas } from '../../protocol/messages/alter-client-quotas.ts'

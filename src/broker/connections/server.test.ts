@@ -1,9 +1,14 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, test } from 'vitest'
-import { bareContext } from '../../../test/support/bare-context.ts'
-import { FakeConnection } from '../../../test/support/fake-connection.ts'
-import { createTopic, fetchAll, produce, startLiveBroker } from '../../../test/support/live-broker.ts'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
+import { bareContext } from '../../../test/support/fakes/bare-context.ts'
+import { FakeConnection } from '../../../test/support/fakes/fake-connection.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
+import {
+  createTopic,
+  fetchAll,
+  produce,
+  startLiveBroker,
+} from '../../../test/support/fixtures/live-broker.ts'
 import { invariant } from '../../base/assert.ts'
 import { BufferPool } from '../../base/buffer-pool.ts'
 import { type LogFields, silentLogger } from '../../base/logger.ts'

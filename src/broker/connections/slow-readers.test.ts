@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import { isPromise } from '../../base/built-ins.ts'
 import { RequestResources } from '../requests/request-resources.ts'
 import { RequestScheduler } from '../requests/request-scheduler.ts'

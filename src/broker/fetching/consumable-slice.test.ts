@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { TierScene } from '../../../test/support/tier-scene.ts'
+import { TierScene } from '../../../test/support/fixtures/tier-fixture.ts'
 import { Fetch } from '../../protocol/messages/fetch.ts'
 import { buildBatch, readRecords } from '../../protocol/record.ts'
 import { batchPositions, isControl } from '../../protocol/record-batch.ts'

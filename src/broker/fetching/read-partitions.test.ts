@@ -1,7 +1,12 @@
 import { expect, test, vi } from 'vitest'
-import { certificateText } from '../../../test/support/certificates.ts'
-import { createTopic, produce, startLiveBroker, valuesOf } from '../../../test/support/live-broker.ts'
-import type { RawClient } from '../../../test/support/raw-client.ts'
+import type { RawClient } from '../../../test/support/clients/raw-client.ts'
+import { certificateText } from '../../../test/support/fixtures/certificates.ts'
+import {
+  createTopic,
+  produce,
+  startLiveBroker,
+  valuesOf,
+} from '../../../test/support/fixtures/live-broker.ts'
 import type { File, OpenOptions } from '../../base/disk.ts'
 import { forwardingFile } from '../../base/disks/forwarding-disk.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { valuesOf } from '../../../test/support/live-broker.ts'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { valuesOf } from '../../../test/support/fixtures/live-broker.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { Reader } from '../../client/reader.ts'
 import type { Partition } from '../../cluster/partitions/partition.ts'
 import { errorName } from '../../protocol/errors.ts'

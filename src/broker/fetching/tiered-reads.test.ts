@@ -1,6 +1,6 @@
 /** The requests that read tiered partitions, sent to brokers in virtual time. */
 import { expect, test } from 'vitest'
-import { TierScene } from '../../../test/support/tier-scene.ts'
+import { TierScene } from '../../../test/support/fixtures/tier-fixture.ts'
 import type { Delivery } from '../../client/share/held-records.ts'
 import { ShareConsumer } from '../../client/share/share-consumer.ts'
 import { ConfigResource } from '../../cluster/metadata/metadata.ts'

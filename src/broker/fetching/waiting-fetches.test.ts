@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
-import { append, openOneLog } from '../../../test/support/one-log.ts'
-import { serve } from '../../../test/support/one-partition.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
+import { append, openOneLog } from '../../../test/support/fixtures/one-log.ts'
+import { serve } from '../../../test/support/fixtures/one-partition.ts'
 import type { Session } from '../requests/session.ts'
 import { waitForAppend } from './waiting-fetches.ts'
 

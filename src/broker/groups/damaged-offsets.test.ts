@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { DamagedPartition, restartAfter } from '../../../test/support/damaged-partition.ts'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { DamagedPartition, restartAfter } from '../../../test/support/fixtures/damaged-partition.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { commitOffsets, fetchCommitted } from '../../client/group-offsets.ts'
 
 const NODES = [1, 2, 3]

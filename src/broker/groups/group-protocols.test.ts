@@ -2,9 +2,9 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { SLOW_LINK, slowDown } from '../../../test/simulation/slow-links.ts'
-import { loggedLines } from '../../../test/support/logged-lines.ts'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { loggedLines } from '../../../test/support/fakes/logged-lines.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
+import { SLOW_LINK, slowDown } from '../../../test/support/harness/simulation/slow-links.ts'
 import type { Logger } from '../../base/logger.ts'
 import { ConfigResource } from '../../cluster/metadata/metadata.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
-import { openOneLog } from '../../../test/support/one-log.ts'
-import { serve } from '../../../test/support/one-partition.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
+import { openOneLog } from '../../../test/support/fixtures/one-log.ts'
+import { serve } from '../../../test/support/fixtures/one-partition.ts'
 import { PartitionReplicatedLog } from '../../state-machines/partition-replicated-log.ts'
 import { PartitionCoordinatorLog } from './partition-coordinator-log.ts'
 

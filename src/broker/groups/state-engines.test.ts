@@ -2,8 +2,8 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { createTopic, startLiveBroker, temporaryFolder } from '../../../test/support/live-broker.ts'
-import type { RawClient } from '../../../test/support/raw-client.ts'
+import type { RawClient } from '../../../test/support/clients/raw-client.ts'
+import { createTopic, startLiveBroker, temporaryFolder } from '../../../test/support/fixtures/live-broker.ts'
 import { NodeDisk } from '../../base/node/node-disk.ts'
 import { DeleteTopics } from '../../protocol/messages/delete-topics.ts'
 import { FindCoordinator } from '../../protocol/messages/find-coordinator.ts'

@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest'
+import type { RawClient } from '../../../test/support/clients/raw-client.ts'
 import {
   createTopic,
   fetchOnce,
   produce,
   startLiveBroker,
   temporaryFolder,
-} from '../../../test/support/live-broker.ts'
-import type { RawClient } from '../../../test/support/raw-client.ts'
+} from '../../../test/support/fixtures/live-broker.ts'
 import { AddPartitionsToTxn } from '../../protocol/messages/add-partitions-to-txn.ts'
 import { CreateAcls } from '../../protocol/messages/create-acls.ts'
 import { DeleteAcls } from '../../protocol/messages/delete-acls.ts'

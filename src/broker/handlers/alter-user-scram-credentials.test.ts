@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { startLiveBroker } from '../../../test/support/live-broker.ts'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { startLiveBroker } from '../../../test/support/fixtures/live-broker.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { AlterUserScramCredentials } from '../../protocol/messages/alter-user-scram-credentials.ts'
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { startLiveBroker } from '../../../test/support/live-broker.ts'
+import { startLiveBroker } from '../../../test/support/fixtures/live-broker.ts'
 import { decodeFrom } from '../../protocol/codec.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ApiVersions } from '../../protocol/messages/api-versions.ts'

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from 'vitest'
-import { startLiveBroker, temporaryFolder } from '../../../test/support/live-broker.ts'
-import type { RawClient } from '../../../test/support/raw-client.ts'
+import type { RawClient } from '../../../test/support/clients/raw-client.ts'
+import { startLiveBroker, temporaryFolder } from '../../../test/support/fixtures/live-broker.ts'
 import { AlterClientQuotas } from '../../protocol/messages/alter-client-quotas.ts'
 import { DescribeClientQuotas } from '../../protocol/messages/describe-client-quotas.ts'
 import { DescribeUserScramCredentials } from '../../protocol/messages/describe-user-scram-credentials.ts'

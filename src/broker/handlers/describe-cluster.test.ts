@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { DescribeCluster } from '../../protocol/messages/describe-cluster.ts'
 
 test('returns brokers that cannot be reached only to clients that ask for them', () =>

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { brief, change, describe, Op, set } from '../../../test/support/config-client.ts'
-import { startLiveBroker } from '../../../test/support/live-broker.ts'
+import { brief, change, describe, Op, set } from '../../../test/support/clients/config-client.ts'
+import { startLiveBroker } from '../../../test/support/fixtures/live-broker.ts'
 import { ConfigResource } from '../../cluster/metadata/metadata.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { DescribeConfigs } from '../../protocol/messages/describe-configs.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { createTopic, produce, startLiveBroker } from '../../../test/support/live-broker.ts'
+import { createTopic, produce, startLiveBroker } from '../../../test/support/fixtures/live-broker.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { DescribeProducers } from '../../protocol/messages/describe-producers.ts'
 import { InitProducerId } from '../../protocol/messages/init-producer-id.ts'

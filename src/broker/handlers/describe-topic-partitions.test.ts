@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { createTopic, startLiveBroker } from '../../../test/support/live-broker.ts'
-import type { RawClient } from '../../../test/support/raw-client.ts'
+import type { RawClient } from '../../../test/support/clients/raw-client.ts'
+import { createTopic, startLiveBroker } from '../../../test/support/fixtures/live-broker.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { DescribeTopicPartitions } from '../../protocol/messages/describe-topic-partitions.ts'
 import { FindCoordinator } from '../../protocol/messages/find-coordinator.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { createTopic, startLiveBroker } from '../../../test/support/live-broker.ts'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { createTopic, startLiveBroker } from '../../../test/support/fixtures/live-broker.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ElectLeaders } from '../../protocol/messages/elect-leaders.ts'
 

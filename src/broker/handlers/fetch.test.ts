@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest'
+import type { RawClient } from '../../../test/support/clients/raw-client.ts'
 import {
   createTopic,
   fetchOnce,
   produce,
   startLiveBroker,
   valuesOf,
-} from '../../../test/support/live-broker.ts'
-import type { RawClient } from '../../../test/support/raw-client.ts'
+} from '../../../test/support/fixtures/live-broker.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { DeleteTopics } from '../../protocol/messages/delete-topics.ts'
 import { Fetch } from '../../protocol/messages/fetch.ts'

@@ -7,8 +7,13 @@ import {
   Op,
   type Resource,
   set,
-} from '../../../test/support/config-client.ts'
-import { createTopic, produce, startLiveBroker, temporaryFolder } from '../../../test/support/live-broker.ts'
+} from '../../../test/support/clients/config-client.ts'
+import {
+  createTopic,
+  produce,
+  startLiveBroker,
+  temporaryFolder,
+} from '../../../test/support/fixtures/live-broker.ts'
 import { ConfigResource } from '../../cluster/metadata/metadata.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { IncrementalAlterConfigs } from '../../protocol/messages/incremental-alter-configs.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { set } from '../../../test/support/config-client.ts'
-import { createTopic, startLiveBroker } from '../../../test/support/live-broker.ts'
+import { set } from '../../../test/support/clients/config-client.ts'
+import { createTopic, startLiveBroker } from '../../../test/support/fixtures/live-broker.ts'
 import { ConfigResource } from '../../cluster/metadata/metadata.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ListConfigResources } from '../../protocol/messages/list-config-resources.ts'

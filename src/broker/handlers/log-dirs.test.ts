@@ -4,6 +4,7 @@
 import { readdir, readFile, writeFile } from 'node:fs/promises'
 import { join, relative } from 'node:path'
 import { afterEach, expect, test } from 'vitest'
+import { RawClient } from '../../../test/support/clients/raw-client.ts'
 import {
   createTopic,
   fetchAll,
@@ -11,8 +12,7 @@ import {
   produce,
   startLiveBroker,
   temporaryFolder,
-} from '../../../test/support/live-broker.ts'
-import { RawClient } from '../../../test/support/raw-client.ts'
+} from '../../../test/support/fixtures/live-broker.ts'
 import { silentLogger } from '../../base/logger.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { nodeWorld } from '../../base/node/node-world.ts'

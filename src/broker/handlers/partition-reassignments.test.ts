@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { createTopic, startLiveBroker } from '../../../test/support/live-broker.ts'
+import { createTopic, startLiveBroker } from '../../../test/support/fixtures/live-broker.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { AlterPartitionReassignments } from '../../protocol/messages/alter-partition-reassignments.ts'
 import { ListPartitionReassignments } from '../../protocol/messages/list-partition-reassignments.ts'

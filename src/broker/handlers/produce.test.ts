@@ -6,7 +6,7 @@ import {
   recordsOf,
   startLiveBroker,
   valuesOf,
-} from '../../../test/support/live-broker.ts'
+} from '../../../test/support/fixtures/live-broker.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { InitProducerId } from '../../protocol/messages/init-producer-id.ts'
 import { Metadata } from '../../protocol/messages/metadata.ts'

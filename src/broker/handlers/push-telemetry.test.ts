@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { startLiveBroker } from '../../../test/support/live-broker.ts'
-import { writeMetrics } from '../../../test/support/otlp-writer.ts'
+import { writeMetrics } from '../../../test/support/clients/otlp-writer.ts'
+import { startLiveBroker } from '../../../test/support/fixtures/live-broker.ts'
 import { ConfigResource } from '../../cluster/metadata/metadata.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { AlterConfigs } from '../../protocol/messages/alter-configs.ts'

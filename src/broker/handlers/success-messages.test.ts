@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { startLiveBroker } from '../../../test/support/live-broker.ts'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
-import { successMessages } from '../../../test/support/success-messages.ts'
+import { successMessages } from '../../../test/support/checkers/success-messages.ts'
+import { startLiveBroker } from '../../../test/support/fixtures/live-broker.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { UnregisterBroker } from '../../protocol/messages/unregister-broker.ts'
 
 // These lines are what `successMessages` returns for Apache Kafka 4.3.0. Its messages follow no rule.

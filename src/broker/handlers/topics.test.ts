@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { RawClient } from '../../../test/support/clients/raw-client.ts'
 import {
   createTopic,
   fetchOnce,
@@ -6,9 +7,8 @@ import {
   startLiveBroker,
   temporaryFolder,
   valuesOf,
-} from '../../../test/support/live-broker.ts'
-import { RawClient } from '../../../test/support/raw-client.ts'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+} from '../../../test/support/fixtures/live-broker.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { silentLogger } from '../../base/logger.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { nodeWorld } from '../../base/node/node-world.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { startLiveBroker } from '../../../test/support/live-broker.ts'
-import type { RawClient } from '../../../test/support/raw-client.ts'
+import type { RawClient } from '../../../test/support/clients/raw-client.ts'
+import { startLiveBroker } from '../../../test/support/fixtures/live-broker.ts'
 import { LEVEL_FEATURE, NEWEST_LEVEL } from '../../cluster/metadata/feature-level.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ApiVersions } from '../../protocol/messages/api-versions.ts'

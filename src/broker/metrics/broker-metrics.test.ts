@@ -1,6 +1,11 @@
 import { createRequire } from 'node:module'
 import { expect, test } from 'vitest'
-import { createTopic, fetchOnce, produce, startLiveBroker } from '../../../test/support/live-broker.ts'
+import {
+  createTopic,
+  fetchOnce,
+  produce,
+  startLiveBroker,
+} from '../../../test/support/fixtures/live-broker.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { FindCoordinator } from '../../protocol/messages/find-coordinator.ts'
 import { InitProducerId } from '../../protocol/messages/init-producer-id.ts'

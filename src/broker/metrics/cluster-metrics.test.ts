@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { readPrometheusText } from '../../../test/support/prometheus-text.ts'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { readPrometheusText } from '../../../test/support/checkers/prometheus-text.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 
 /** Returns functions that read a metric on all running brokers. */
 async function scrape({ brokers }: SimulatedCluster) {

@@ -1,14 +1,18 @@
 import { expect, test } from 'vitest'
-import { ConsumerMember, StreamsMember, testClientFor } from '../../../test/support/heartbeat-member.ts'
+import { readPrometheusText } from '../../../test/support/checkers/prometheus-text.ts'
+import {
+  ConsumerMember,
+  StreamsMember,
+  testClientFor,
+} from '../../../test/support/clients/heartbeat-member.ts'
+import { commit, joinGroup } from '../../../test/support/clients/orders-group.ts'
 import {
   createTopic,
   fetchOnce,
   type LiveBroker,
   produce,
   startLiveBroker,
-} from '../../../test/support/live-broker.ts'
-import { commit, joinGroup } from '../../../test/support/orders-group.ts'
-import { readPrometheusText } from '../../../test/support/prometheus-text.ts'
+} from '../../../test/support/fixtures/live-broker.ts'
 import { DeleteRecords } from '../../protocol/messages/delete-records.ts'
 import { DeleteTopics } from '../../protocol/messages/delete-topics.ts'
 import { FindCoordinator } from '../../protocol/messages/find-coordinator.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import { loadMeter } from './load-meter.ts'
 
 test('the load has the fullest disk whose size is known, and the rates of the last five seconds', async () => {

@@ -2,9 +2,9 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { QueueMember } from '../../../test/support/heartbeat-member.ts'
-import { readPrometheusText } from '../../../test/support/prometheus-text.ts'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { readPrometheusText } from '../../../test/support/checkers/prometheus-text.ts'
+import { QueueMember } from '../../../test/support/clients/heartbeat-member.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { alterConfigs } from '../../client/admin/configs.ts'
 import { SHARE_STATE_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { Produce } from '../../protocol/messages/produce.ts'

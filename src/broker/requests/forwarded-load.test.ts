@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { pause } from '../../base/clock.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { AlterClientQuotas } from '../../protocol/messages/alter-client-quotas.ts'

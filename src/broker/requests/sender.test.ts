@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { bareContext } from '../../../test/support/bare-context.ts'
+import { bareContext } from '../../../test/support/fakes/bare-context.ts'
 import { silentLogger } from '../../base/logger.ts'
 import { Operation, ResourceType } from '../../security/acl.ts'
 import { Acls } from '../../security/acls.ts'

@@ -2,9 +2,9 @@
  * @module-tag system
  */
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { slowDown } from '../../../test/simulation/slow-links.ts'
-import { gaugeOf } from '../../../test/support/limit-hits.ts'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { gaugeOf } from '../../../test/support/checkers/limit-hits.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
+import { slowDown } from '../../../test/support/harness/simulation/slow-links.ts'
 import { silentLogger } from '../../base/logger.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { newCertificate } from '../../base/node/authority.ts'

@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import type { Connection } from '../../base/network.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { PeerMethod } from '../../cluster/links/peer-methods.ts'

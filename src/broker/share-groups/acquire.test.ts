@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest'
-import { QueueScene } from '../../../test/support/queue-scene.ts'
+import { QueueScene } from '../../../test/support/fixtures/queue-fixture.ts'
 import { alterQuotas } from '../../client/admin/quotas.ts'
 import { trimPartitions } from '../../client/topics.ts'
 import { CreateAcls } from '../../protocol/messages/create-acls.ts'

@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest'
-import { AUTHORIZER, type Grant, grant } from '../../../test/support/console-users.ts'
-import { QueueScene } from '../../../test/support/queue-scene.ts'
+import { AUTHORIZER, type Grant, grant } from '../../../test/support/fixtures/console-users.ts'
+import { QueueScene } from '../../../test/support/fixtures/queue-fixture.ts'
 import { alterConfigs } from '../../client/admin/configs.ts'
 import { deleteUser, revokeUsers, setCredential } from '../../client/admin/users.ts'
 import { trimPartitions } from '../../client/topics.ts'

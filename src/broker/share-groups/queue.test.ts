@@ -2,7 +2,7 @@
  * @module-tag system
  */
 import { describe, expect, test, vi } from 'vitest'
-import { QueueScene } from '../../../test/support/queue-scene.ts'
+import { QueueScene } from '../../../test/support/fixtures/queue-fixture.ts'
 import { errorOf } from '../../client/error-response.ts'
 import { deleteTopics } from '../../client/topics.ts'
 import { ConfigResource } from '../../cluster/metadata/metadata.ts'

@@ -3,15 +3,15 @@
  */
 
 import { expect, test } from 'vitest'
-import { interceptCalls } from '../../../test/support/intercept-calls.ts'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import type { TransactionalClient } from '../../../test/support/clients/transactional-client.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import {
   committedValues,
   createTransactionTopics,
   PLACE,
   startProducer,
-} from '../../../test/support/transaction-scenes.ts'
-import type { TransactionalClient } from '../../../test/support/transactional-client.ts'
+} from '../../../test/support/fixtures/transaction-steps.ts'
+import { interceptCalls } from '../../../test/support/harness/intercept-calls.ts'
 import { fetchCommitted } from '../../client/group-offsets.ts'
 import { PeerMethod } from '../../cluster/links/peer-methods.ts'
 import { recoverQuorum } from '../../cluster/membership/recover-quorum.ts'

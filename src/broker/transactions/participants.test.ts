@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { TransactionEnd } from '../../protocol/record-control.ts'
 import { Participants, type ParticipantsOptions } from './participants.ts'

@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest'
-import { SimulatedHost, Simulation } from '../../../test/simulation/simulation.ts'
-import { useInstantCrypto } from '../../../test/support/instant-crypto.ts'
+import { useInstantCrypto } from '../../../test/support/fakes/instant-crypto.ts'
 import {
   ACME_HOST,
   DIRECTORY,
   MemoryAcmeServer,
   problemOf,
-} from '../../../test/support/memory-acme-server.ts'
-import type { SinkAction } from '../../../test/support/memory-sink.ts'
+} from '../../../test/support/fakes/memory-acme-server.ts'
+import type { SinkAction } from '../../../test/support/fakes/memory-sink.ts'
+import { SimulatedHost, Simulation } from '../../../test/support/harness/simulation/simulation.ts'
 import { newPrivateKey } from '../../base/certificates/authority.ts'
 import { pause } from '../../base/clock.ts'
 import { HttpClient } from '../../base/http/http-client.ts'

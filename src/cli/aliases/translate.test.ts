@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { loadAllCommands, runCommand } from '../../../test/support/command-line.ts'
-import { startLiveBroker } from '../../../test/support/live-broker.ts'
+import { loadAllCommands, runCommand } from '../../../test/support/clients/command-line.ts'
+import { startLiveBroker } from '../../../test/support/fixtures/live-broker.ts'
 import { habits } from './habits.ts'
 import { optionOf, translate } from './translate.ts'
 

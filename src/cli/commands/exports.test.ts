@@ -4,8 +4,8 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { type CommandOptions, runCommand } from '../../../test/support/command-line.ts'
-import { startLiveBroker, temporaryFolder } from '../../../test/support/live-broker.ts'
+import { type CommandOptions, runCommand } from '../../../test/support/clients/command-line.ts'
+import { startLiveBroker, temporaryFolder } from '../../../test/support/fixtures/live-broker.ts'
 
 const LISTENERS = {
   'loggerhead.volumes.listeners': 'nbd://localhost:0',

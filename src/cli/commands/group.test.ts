@@ -2,9 +2,13 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { runCommand } from '../../../test/support/command-line.ts'
-import { ConsumerMember, StreamsMember, testClientFor } from '../../../test/support/heartbeat-member.ts'
-import { startLiveBroker } from '../../../test/support/live-broker.ts'
+import { runCommand } from '../../../test/support/clients/command-line.ts'
+import {
+  ConsumerMember,
+  StreamsMember,
+  testClientFor,
+} from '../../../test/support/clients/heartbeat-member.ts'
+import { startLiveBroker } from '../../../test/support/fixtures/live-broker.ts'
 
 test('does not count deleted records in the lag of a group', async () => {
   const { broker } = await startLiveBroker({ topics: ['orders'] })

@@ -1,9 +1,9 @@
 /** @module-tag system */
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { freePort } from '../../../compat-tests/support/process.ts'
-import { runCommand } from '../../../test/support/command-line.ts'
-import { temporaryFolder } from '../../../test/support/live-broker.ts'
+import { runCommand } from '../../../test/support/clients/command-line.ts'
+import { temporaryFolder } from '../../../test/support/fixtures/live-broker.ts'
+import { freePort } from '../../../test/support/harness/process.ts'
 import { createBroker } from '../../index.ts'
 
 test('creates, shows and deletes a mirror, which follows a restore of the store', async () => {

@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { runCommand } from '../../../test/support/command-line.ts'
+import { runCommand } from '../../../test/support/clients/command-line.ts'
 import { createBroker } from '../../index.ts'
 
 async function start() {

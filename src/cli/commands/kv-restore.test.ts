@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { runCommand } from '../../../test/support/command-line.ts'
+import { runCommand } from '../../../test/support/clients/command-line.ts'
 import { createBroker } from '../../index.ts'
 
 /** etcd 3.7 has written this file: three keys, one with a lease, and a history that begins at revision 4. */

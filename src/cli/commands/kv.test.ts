@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { runCommand } from '../../../test/support/command-line.ts'
+import { runCommand } from '../../../test/support/clients/command-line.ts'
 import { createBroker, type EmbeddedBroker } from '../../index.ts'
 
 let broker: EmbeddedBroker

@@ -4,8 +4,8 @@
 import { writeFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { expect, test } from 'vitest'
-import { type CommandOptions, runCommand } from '../../../test/support/command-line.ts'
-import { startLiveBroker, temporaryFolder } from '../../../test/support/live-broker.ts'
+import { type CommandOptions, runCommand } from '../../../test/support/clients/command-line.ts'
+import { startLiveBroker, temporaryFolder } from '../../../test/support/fixtures/live-broker.ts'
 
 async function start() {
   const { broker } = await startLiveBroker({ config: { 'group.min.session.timeout.ms': 100 } })

@@ -1,7 +1,7 @@
 /** @module-tag system */
 import { expect, test } from 'vitest'
-import { runCommand } from '../../../test/support/command-line.ts'
-import { startLiveBroker } from '../../../test/support/live-broker.ts'
+import { runCommand } from '../../../test/support/clients/command-line.ts'
+import { startLiveBroker } from '../../../test/support/fixtures/live-broker.ts'
 
 test('a plain broker creates an access key, shows its secret once, and deletes it', async () => {
   const { broker } = await startLiveBroker()

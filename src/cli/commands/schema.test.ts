@@ -4,9 +4,9 @@ import { createServer, type RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { dirname, join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { freePort } from '../../../compat-tests/support/process.ts'
-import { type CommandOptions, runCommand } from '../../../test/support/command-line.ts'
-import { startLiveBroker, temporaryFolder } from '../../../test/support/live-broker.ts'
+import { type CommandOptions, runCommand } from '../../../test/support/clients/command-line.ts'
+import { startLiveBroker, temporaryFolder } from '../../../test/support/fixtures/live-broker.ts'
+import { freePort } from '../../../test/support/harness/process.ts'
 import type { BrokerOptions } from '../../index.ts'
 
 const record = (...fields: object[]) => JSON.stringify({ type: 'record', name: 'Order', fields })

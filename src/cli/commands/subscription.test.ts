@@ -2,9 +2,9 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { type CommandOptions, runCommand } from '../../../test/support/command-line.ts'
-import { startLiveBroker } from '../../../test/support/live-broker.ts'
-import { openLiveSink } from '../../../test/support/live-sink.ts'
+import { type CommandOptions, runCommand } from '../../../test/support/clients/command-line.ts'
+import { openLiveSink } from '../../../test/support/fakes/live-sink.ts'
+import { startLiveBroker } from '../../../test/support/fixtures/live-broker.ts'
 import type { BrokerOptions } from '../../index.ts'
 
 const SOON = { interval: 5 }

@@ -2,8 +2,8 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { runCommand } from '../../../test/support/command-line.ts'
-import { startLiveBroker } from '../../../test/support/live-broker.ts'
+import { runCommand } from '../../../test/support/clients/command-line.ts'
+import { startLiveBroker } from '../../../test/support/fixtures/live-broker.ts'
 
 async function start() {
   const { broker } = await startLiveBroker()

@@ -7,7 +7,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, test } from 'vitest'
-import { startLiveBroker } from '../../../test/support/live-broker.ts'
+import { startLiveBroker } from '../../../test/support/fixtures/live-broker.ts'
 
 const bin = fileURLToPath(new URL('../../../bin/loggerhead.js', import.meta.url))
 const loggerhead = `'${process.execPath}' '${bin}'`

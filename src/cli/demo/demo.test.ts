@@ -4,8 +4,8 @@ import { once } from 'node:events'
 import { readdirSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished, test } from 'vitest'
-import { runCommand } from '../../../test/support/command-line.ts'
-import { temporaryFolder } from '../../../test/support/live-broker.ts'
+import { runCommand } from '../../../test/support/clients/command-line.ts'
+import { temporaryFolder } from '../../../test/support/fixtures/live-broker.ts'
 
 const bin = fileURLToPath(new URL('../../../bin/loggerhead.js', import.meta.url))
 const PATIENCE = { timeout: 40_000, interval: 300 }

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, test } from 'vitest'
-import { vectors } from '../../../test/support/kafka-reference.ts'
+import { vectors } from '../../../test/support/fixtures/kafka-reference.ts'
 import { allMessages, findAnyMessage } from '../../protocol/catalogue.ts'
 import { encode } from '../../protocol/codec.ts'
 import { type Json, messageFromJson } from '../../protocol/json.ts'

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { runCommand } from '../../../test/support/command-line.ts'
+import { runCommand } from '../../../test/support/clients/command-line.ts'
 import { allSettings } from '../../services/catalogue.ts'
 import { announcedEndpoints } from '../../services/endpoints.ts'
 import { etcd } from '../../services/etcd/definition.ts'

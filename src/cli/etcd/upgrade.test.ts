@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import { silentLogger } from '../../base/logger.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { nodeWorld } from '../../base/node/node-world.ts'

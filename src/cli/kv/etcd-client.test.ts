@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from 'vitest'
-import { admitAll } from '../../../test/support/admit-all.ts'
+import { admitAll } from '../../../test/support/fakes/admit-all.ts'
 import { NodeHttpServer } from '../../base/node/http/node-http-server.ts'
 import { DEFAULT_RPC_LIMITS, type RpcFailure, type RpcMethod } from '../../base/rpc.ts'
 import { RangeResponse } from '../../kv/messages.ts'

@@ -2,10 +2,10 @@ import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import { createServer } from 'node:tls'
 import { expect, onTestFinished, test } from 'vitest'
-import { freePort } from '../../../compat-tests/support/process.ts'
-import { certificatePath, certificateText } from '../../../test/support/certificates.ts'
-import { runCommand } from '../../../test/support/command-line.ts'
-import { startLiveBroker } from '../../../test/support/live-broker.ts'
+import { runCommand } from '../../../test/support/clients/command-line.ts'
+import { certificatePath, certificateText } from '../../../test/support/fixtures/certificates.ts'
+import { startLiveBroker } from '../../../test/support/fixtures/live-broker.ts'
+import { freePort } from '../../../test/support/harness/process.ts'
 
 test.each([
   [['--user', 'root'], 128, 'the password of root is missing: set ETCDCTL_PASSWORD'],

@@ -2,7 +2,7 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
-import { loggedLines } from '../../../test/support/logged-lines.ts'
+import { loggedLines } from '../../../test/support/fakes/logged-lines.ts'
 import { tellSystemd } from './systemd.ts'
 
 let folder: string

@@ -9,8 +9,8 @@ import { createInterface } from 'node:readline'
 import { connect } from 'node:tls'
 import { fileURLToPath } from 'node:url'
 import { afterAll, expect, test } from 'vitest'
-import { runCommand } from '../../../test/support/command-line.ts'
-import { readPrometheusText } from '../../../test/support/prometheus-text.ts'
+import { readPrometheusText } from '../../../test/support/checkers/prometheus-text.ts'
+import { runCommand } from '../../../test/support/clients/command-line.ts'
 
 const bin = fileURLToPath(new URL('../../../bin/loggerhead.js', import.meta.url))
 const folder = mkdtempSync(join(tmpdir(), 'loggerhead-nodes-'))

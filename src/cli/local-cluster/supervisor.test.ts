@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import { type Logger, silentLogger } from '../../base/logger.ts'
 import { type BrokerAction, FAULT_LIFETIME_MS, Outages } from '../../services/outages.ts'
 import { type NodeReports, Supervisor } from './supervisor.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
-import { readPrometheusText } from '../../../test/support/prometheus-text.ts'
+import { readPrometheusText } from '../../../test/support/checkers/prometheus-text.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import { NO_BODY } from '../../base/http/http-exchange.ts'
 import { type Answer, type Question, WorkerChannel } from './worker-channel.ts'
 import { workerRoutes } from './workers-port.ts'

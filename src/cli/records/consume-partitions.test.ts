@@ -1,7 +1,12 @@
 import { readFile, rm, writeFile } from 'node:fs/promises'
 import { expect, test } from 'vitest'
-import { runCommand } from '../../../test/support/command-line.ts'
-import { createTopic, produce, startLiveBroker, temporaryFolder } from '../../../test/support/live-broker.ts'
+import { runCommand } from '../../../test/support/clients/command-line.ts'
+import {
+  createTopic,
+  produce,
+  startLiveBroker,
+  temporaryFolder,
+} from '../../../test/support/fixtures/live-broker.ts'
 import { segmentName } from '../../storage/log/segment-names.ts'
 
 const SEGMENT = segmentName(0, '.log')

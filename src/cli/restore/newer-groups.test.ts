@@ -1,8 +1,12 @@
 /** @module-tag system */
 import { expect, test } from 'vitest'
-import { ConsumerMember, QueueMember } from '../../../test/support/heartbeat-member.ts'
-import { backUpHost, recoverPartitions, restoreHost } from '../../../test/support/simulated-restore.ts'
-import { TierScene } from '../../../test/support/tier-scene.ts'
+import { ConsumerMember, QueueMember } from '../../../test/support/clients/heartbeat-member.ts'
+import {
+  backUpHost,
+  recoverPartitions,
+  restoreHost,
+} from '../../../test/support/fixtures/simulated-restore.ts'
+import { TierScene } from '../../../test/support/fixtures/tier-fixture.ts'
 import { commitOffsets, fetchCommitted } from '../../client/group-offsets.ts'
 import { alterShareOffsets, fetchShareOffsets } from '../../client/share/share-offsets.ts'
 import { findOriginal, placeNewerGroups } from './newer-groups.ts'

@@ -5,10 +5,10 @@
  */
 
 import { expect, test } from 'vitest'
-import { ConsumerMember, QueueMember } from '../../../test/support/heartbeat-member.ts'
-import { PortClient } from '../../../test/support/port-client.ts'
-import { PushScene } from '../../../test/support/push-scene.ts'
-import { TIERED, TIERING, TierScene } from '../../../test/support/tier-scene.ts'
+import { ConsumerMember, QueueMember } from '../../../test/support/clients/heartbeat-member.ts'
+import { PortClient } from '../../../test/support/clients/port-client.ts'
+import { PushScene } from '../../../test/support/fixtures/push-fixture.ts'
+import { TIERED, TIERING, TierScene } from '../../../test/support/fixtures/tier-fixture.ts'
 import { createAcls } from '../../client/admin/acls.ts'
 import { alterConfigs, describeConfigs } from '../../client/admin/configs.ts'
 import { setPassword } from '../../client/admin/users.ts'

@@ -4,9 +4,9 @@
  * @module-tag system
  */
 import { describe, expect, test } from 'vitest'
-import { backUpHost, restoreHost } from '../../../test/support/simulated-restore.ts'
-import { TierScene } from '../../../test/support/tier-scene.ts'
-import { TransactionalClient } from '../../../test/support/transactional-client.ts'
+import { TransactionalClient } from '../../../test/support/clients/transactional-client.ts'
+import { backUpHost, restoreHost } from '../../../test/support/fixtures/simulated-restore.ts'
+import { TierScene } from '../../../test/support/fixtures/tier-fixture.ts'
 import { alterConfigs } from '../../client/admin/configs.ts'
 import { deleteTopics } from '../../client/topics.ts'
 import { type RestoreOptions, restoreCluster } from './restore.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { pause } from '../../base/clock.ts'
 import { ElectionType } from '../../protocol/messages/elect-leaders.ts'
 import { electLeaders } from './elections.ts'

@@ -2,8 +2,8 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { SimulatedHost } from '../../../test/simulation/simulation.ts'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
+import { SimulatedHost } from '../../../test/support/harness/simulation/simulation.ts'
 import { AlterPartitionReassignments } from '../../protocol/messages/alter-partition-reassignments.ts'
 import { CreatePartitions } from '../../protocol/messages/create-partitions.ts'
 import { DeleteTopics } from '../../protocol/messages/delete-topics.ts'

@@ -3,7 +3,7 @@
  * hold moves up. `balancing.test.ts` has whole brokers.
  */
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import { silentLogger } from '../../base/logger.ts'
 import { decode, encode } from '../../protocol/codec.ts'
 import { BrokerMetadataValue } from '../../protocol/internal/cluster-metadata.ts'

@@ -4,7 +4,7 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { alterConfigs } from '../../client/admin/configs.ts'
 import { reassignPartitions } from '../../client/admin/reassignments.ts'
 import { unregisterNode } from '../../client/cluster-nodes.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 
 test('each broker has its own limit of partitions, and one topic has no more than a broker', () =>

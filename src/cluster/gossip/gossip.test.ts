@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { frameOf, spoilGossip } from '../../../test/simulation/gossip-faults.ts'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
+import { frameOf, spoilGossip } from '../../../test/support/harness/simulation/gossip-faults.ts'
 import { describeMembers } from '../../client/cluster-members.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { Metadata } from '../../protocol/messages/metadata.ts'

@@ -4,8 +4,8 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { spoilGossip } from '../../../test/simulation/gossip-faults.ts'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
+import { spoilGossip } from '../../../test/support/harness/simulation/gossip-faults.ts'
 
 const quorumOf = (cluster: SimulatedCluster, id: number) => cluster.brokers.get(id)!.context.cluster.quorum!
 

@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest'
-import { byEffort } from '../../../test/support/effort.ts'
-import { seedsOf } from '../../../test/support/seeds.ts'
-import { SwimNetwork } from '../../../test/support/swim-network.ts'
-import { SwimScript } from '../../../test/support/swim-script.ts'
-import { describeTranscripts } from '../../../test/support/transcript.ts'
+import { SwimNetwork } from '../../../test/support/fakes/swim-network.ts'
+import { byEffort } from '../../../test/support/harness/effort.ts'
+import { seedsOf } from '../../../test/support/harness/seeds.ts'
+import { SwimScript } from '../../../test/support/harness/swim-script.ts'
+import { describeTranscripts } from '../../../test/support/harness/transcript.ts'
 
 describe('members that gossip', () => {
   describeTranscripts(new URL('./testdata/', import.meta.url), () => {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { ZERO_UUID } from '../../protocol/schema.ts'
 import { newUuid } from '../../protocol/uuid.ts'
 import { newPartition, type PartitionImage } from '../metadata/metadata-records.ts'

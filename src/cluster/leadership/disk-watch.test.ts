@@ -1,7 +1,7 @@
 /** @module-tag system */
 import { describe, expect, test } from 'vitest'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
-import { StoreBroker } from '../../../test/support/store-broker.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
+import { StoreBroker } from '../../../test/support/fixtures/store-broker.ts'
 import { pause } from '../../base/clock.ts'
 import { commitOffsets } from '../../client/group-offsets.ts'
 

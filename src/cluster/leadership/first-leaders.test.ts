@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import { FirstLeaders } from './first-leaders.ts'
 
 test('a request for a new topic goes on after a second, even if a partition gets no leader', async () => {

@@ -1,6 +1,6 @@
 /** Changes metadata and claims at random, and compares the kept counts with those of a look at everything. */
 import { expect, test } from 'vitest'
-import { seedsOf } from '../../../test/support/seeds.ts'
+import { seedsOf } from '../../../test/support/harness/seeds.ts'
 import { type Random, SeededRandom } from '../../base/random.ts'
 import { newUuid } from '../../protocol/uuid.ts'
 import { reassign } from '../controller/reassignment.ts'

@@ -5,7 +5,7 @@
  */
 import { describe, expect, test } from 'vitest'
 import { entriesOf } from '../../../test/simulation/replica-watch.ts'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { readPlaces } from '../../client/admin/reassignments.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { AlterPartitionReassignments } from '../../protocol/messages/alter-partition-reassignments.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { Forwarding } from './forwarding.ts'
 import { FrameKind, openFrame } from './peer-frame.ts'

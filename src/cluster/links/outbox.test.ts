@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
-import { forEachSeed } from '../../../test/support/seeds.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
+import { forEachSeed } from '../../../test/support/harness/seeds.ts'
 import { BufferPool } from '../../base/buffer-pool.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { Fragmenter, Reassembly } from './fragments.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { loggedLines } from '../../../test/support/logged-lines.ts'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
+import { loggedLines } from '../../../test/support/fakes/logged-lines.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import { PeerEventLog, START_PATIENCE_MS } from './peer-event-log.ts'
 
 const address = { host: 'kafka-2', port: 9093 }

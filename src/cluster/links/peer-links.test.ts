@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { SimulatedHost, Simulation } from '../../../test/simulation/simulation.ts'
-import { slowDown } from '../../../test/simulation/slow-links.ts'
+import { SimulatedHost, Simulation } from '../../../test/support/harness/simulation/simulation.ts'
+import { slowDown } from '../../../test/support/harness/simulation/slow-links.ts'
 import { BufferPool } from '../../base/buffer-pool.ts'
 import { pause } from '../../base/clock.ts'
 import { silentLogger } from '../../base/logger.ts'

@@ -4,10 +4,10 @@
  * @module-tag system
  */
 import { describe, expect, test } from 'vitest'
-import { SLOW_LINK, slowDown } from '../../../test/simulation/slow-links.ts'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
-import { StoreBroker } from '../../../test/support/store-broker.ts'
-import { TransactionalClient } from '../../../test/support/transactional-client.ts'
+import { TransactionalClient } from '../../../test/support/clients/transactional-client.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
+import { StoreBroker } from '../../../test/support/fixtures/store-broker.ts'
+import { SLOW_LINK, slowDown } from '../../../test/support/harness/simulation/slow-links.ts'
 import { GroupMember } from '../../client/group-member.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { AlterPartitionReassignments } from '../../protocol/messages/alter-partition-reassignments.ts'

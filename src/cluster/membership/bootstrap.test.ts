@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { CreateTopics } from '../../protocol/messages/create-topics.ts'

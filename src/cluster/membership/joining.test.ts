@@ -4,9 +4,9 @@
  * @module-tag system
  */
 import { describe, expect, test } from 'vitest'
-import { SimulatedHost } from '../../../test/simulation/simulation.ts'
-import { listeningLogger } from '../../../test/support/one-log.ts'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { listeningLogger } from '../../../test/support/fixtures/one-log.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
+import { SimulatedHost } from '../../../test/support/harness/simulation/simulation.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { KafkaClient } from '../../client/kafka-client.ts'
 import { ErrorCode } from '../../protocol/errors.ts'

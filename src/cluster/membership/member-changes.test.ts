@@ -1,6 +1,6 @@
 /** @module-tag system */
 import { expect, test } from 'vitest'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import type { MemberChange } from './member-changes.ts'
 
 const addressOf = (nodeId: number) => ({ host: `new-${nodeId}`, port: 9093 })

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { loggedLines } from '../../../test/support/logged-lines.ts'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
+import { loggedLines } from '../../../test/support/fakes/logged-lines.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import type { LogIdentity } from '../../storage/journal/journal-entry.ts'
 import { Leaders } from '../links/leaders.ts'
 import { METADATA_LOG } from '../metadata/metadata-log.ts'

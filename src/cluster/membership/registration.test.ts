@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { openOneNode } from '../../../test/support/one-node.ts'
+import { openOneNode } from '../../../test/support/fixtures/one-node.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 
 test('a broker registers its addresses in the metadata, and again only if they have changed', async () => {

@@ -4,9 +4,13 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { recoverFolder, restoreSnapshot, takeSnapshot } from '../../../test/simulation/operator.ts'
-import { listeningLogger } from '../../../test/support/one-log.ts'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { listeningLogger } from '../../../test/support/fixtures/one-log.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
+import {
+  recoverFolder,
+  restoreSnapshot,
+  takeSnapshot,
+} from '../../../test/support/harness/simulation/operator.ts'
 import { ConfigResource } from '../metadata/metadata.ts'
 
 const nodeOf = (cluster: SimulatedCluster, id: number) => cluster.brokers.get(id)!.context.cluster

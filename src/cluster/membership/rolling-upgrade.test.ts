@@ -1,8 +1,8 @@
 /** Tests clusters of two builds, with whole brokers in virtual time. */
 import { expect, test } from 'vitest'
 import { entriesOf } from '../../../test/simulation/replica-watch.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { NEXT_BUILD, NEXT_LEVEL } from '../../../test/support/other-builds.ts'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ApiVersions } from '../../protocol/messages/api-versions.ts'

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { openOneNode } from '../../../test/support/one-node.ts'
+import { openOneNode } from '../../../test/support/fixtures/one-node.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { NEXT_BUILD, NEXT_LEVEL } from '../../../test/support/other-builds.ts'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { NEWEST_LEVEL } from './feature-level.ts'
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { openOneFollower } from '../../../test/support/one-follower.ts'
+import { openOneFollower } from '../../../test/support/fixtures/one-follower.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { MetadataLog } from './metadata-log.ts'
 import { encodeChange, type MetadataChange } from './metadata-records.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { ConfigResource } from '../metadata/metadata.ts'
 
 test('no broker of a cluster gets new replicas in a directory that is cordoned or offline', () =>

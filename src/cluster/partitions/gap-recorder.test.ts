@@ -4,14 +4,14 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { QueueMember } from '../../../test/support/heartbeat-member.ts'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { QueueMember } from '../../../test/support/clients/heartbeat-member.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import {
   backUpHost,
   recoverPartitions,
   restoreHost,
   snapshotOf,
-} from '../../../test/support/simulated-restore.ts'
+} from '../../../test/support/fixtures/simulated-restore.ts'
 import { commitOffsets, fetchCommitted } from '../../client/group-offsets.ts'
 import { offsetsAt, readBounds } from '../../client/offsets.ts'
 import { TransactionalProducer } from '../../client/records/transactional-producer.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { openOneLog } from '../../../test/support/one-log.ts'
-import { PLAIN_RULES } from '../../../test/support/partition-rules.ts'
+import { PLAIN_RULES } from '../../../test/support/fakes/partition-rules.ts'
+import { openOneLog } from '../../../test/support/fixtures/one-log.ts'
 import { Metadata } from '../metadata/metadata.ts'
 import { newPartition } from '../metadata/metadata-records.ts'
 import { Partitions } from './partitions.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
-import { TierScene } from '../../../test/support/tier-scene.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
+import { TierScene } from '../../../test/support/fixtures/tier-fixture.ts'
 import { errorName, KafkaError } from '../../protocol/errors.ts'
 import { Produce } from '../../protocol/messages/produce.ts'
 import { buildBatch } from '../../protocol/record.ts'

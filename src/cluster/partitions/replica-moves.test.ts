@@ -2,9 +2,9 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { CASE_STEP } from '../../../test/support/effort.ts'
-import { createTopic, move, type OneNode, openOneNode } from '../../../test/support/one-node.ts'
-import { PLAIN_RULES } from '../../../test/support/partition-rules.ts'
+import { PLAIN_RULES } from '../../../test/support/fakes/partition-rules.ts'
+import { createTopic, move, type OneNode, openOneNode } from '../../../test/support/fixtures/one-node.ts'
+import { CASE_STEP } from '../../../test/support/harness/effort.ts'
 import { silentLogger } from '../../base/logger.ts'
 import { MemoryDisk, type PowerCut } from '../../base/memory/memory-disk.ts'
 import { SeededRandom } from '../../base/random.ts'

@@ -5,8 +5,8 @@
  */
 import { expect, test } from 'vitest'
 import { bytesFrom } from '../../../test/simulation/replica-watch.ts'
-import { OperatedCluster } from '../../../test/support/operated-cluster.ts'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { OperatedCluster } from '../../../test/support/fixtures/operated-cluster.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { replaceFile } from '../../base/disk.ts'
 import { reassignPartitions } from '../../client/admin/reassignments.ts'
 import { buildBatch } from '../../protocol/record.ts'

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { casesByEffort } from '../../../test/support/effort.ts'
-import { RaftWalk, type WalkCounts } from '../../../test/support/raft-walk.ts'
-import { forEachSeed, isRepetition } from '../../../test/support/seeds.ts'
+import { casesByEffort } from '../../../test/support/harness/effort.ts'
+import { RaftWalk, type WalkCounts } from '../../../test/support/harness/raft-walk.ts'
+import { forEachSeed, isRepetition } from '../../../test/support/harness/seeds.ts'
 
 const WALKS = casesByEffort({ quick: 100, ci: 5_000, long: 200_000 })
 /** A lone voter forgot its vote, voters were replaced too early, and a candidate led after a failed write. */

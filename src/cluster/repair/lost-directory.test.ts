@@ -5,7 +5,7 @@
  */
 import { expect, test } from 'vitest'
 import { entriesOf } from '../../../test/simulation/replica-watch.ts'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { AlterPartitionReassignments } from '../../protocol/messages/alter-partition-reassignments.ts'
 import { ElectLeaders } from '../../protocol/messages/elect-leaders.ts'
 import { buildBatch } from '../../protocol/record.ts'

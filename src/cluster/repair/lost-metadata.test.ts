@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { crashEverywhere } from '../../../test/support/crash-everywhere.ts'
-import { createTopic, move, openOneNode } from '../../../test/support/one-node.ts'
-import { append, mix, newDisk, textIn, valuesOf } from '../../../test/support/restored-metadata.ts'
+import { createTopic, move, openOneNode } from '../../../test/support/fixtures/one-node.ts'
+import { append, mix, newDisk, textIn, valuesOf } from '../../../test/support/fixtures/restored-metadata.ts'
+import { crashEverywhere } from '../../../test/support/harness/crash-everywhere.ts'
 import type { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { DataFolderError } from '../../storage/directory/data-folder.ts'
 

@@ -5,10 +5,15 @@
  */
 
 import { describe, expect, test } from 'vitest'
-import { cutLog, recoverFolder, restoreSnapshot, takeSnapshot } from '../../../test/simulation/operator.ts'
-import { copyFolder } from '../../../test/support/copied-folder.ts'
-import { damageFile } from '../../../test/support/file-damages.ts'
-import { forgetWhileAnotherLags, OperatedCluster } from '../../../test/support/operated-cluster.ts'
+import { copyFolder } from '../../../test/support/fixtures/copied-folder.ts'
+import { damageFile } from '../../../test/support/fixtures/file-damages.ts'
+import { forgetWhileAnotherLags, OperatedCluster } from '../../../test/support/fixtures/operated-cluster.ts'
+import {
+  cutLog,
+  recoverFolder,
+  restoreSnapshot,
+  takeSnapshot,
+} from '../../../test/support/harness/simulation/operator.ts'
 import { readWhole } from '../../base/disk.ts'
 import { electLeaders } from '../../client/admin/elections.ts'
 import { reassignPartitions } from '../../client/admin/reassignments.ts'

@@ -5,10 +5,14 @@
  * @module-tag system
  */
 import { describe, expect, test } from 'vitest'
-import { recoverFolder, restoreSnapshot, takeSnapshot } from '../../../test/simulation/operator.ts'
-import { copyFolder } from '../../../test/support/copied-folder.ts'
-import { forgetWhileAnotherLags, OperatedCluster } from '../../../test/support/operated-cluster.ts'
-import { backUpHost, recoverPartitions } from '../../../test/support/simulated-restore.ts'
+import { copyFolder } from '../../../test/support/fixtures/copied-folder.ts'
+import { forgetWhileAnotherLags, OperatedCluster } from '../../../test/support/fixtures/operated-cluster.ts'
+import { backUpHost, recoverPartitions } from '../../../test/support/fixtures/simulated-restore.ts'
+import {
+  recoverFolder,
+  restoreSnapshot,
+  takeSnapshot,
+} from '../../../test/support/harness/simulation/operator.ts'
 import { type Disk, readWhole, replaceFile } from '../../base/disk.ts'
 import { AlterPartitionReassignments } from '../../protocol/messages/alter-partition-reassignments.ts'
 import { buildBatch } from '../../protocol/record.ts'

@@ -5,9 +5,14 @@
  */
 import { expect, test } from 'vitest'
 import { entriesOf } from '../../../test/simulation/replica-watch.ts'
-import { DamagedPartition, FIELDS, restartAfter, UNCACHED } from '../../../test/support/damaged-partition.ts'
-import { loggedLines } from '../../../test/support/logged-lines.ts'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { loggedLines } from '../../../test/support/fakes/logged-lines.ts'
+import {
+  DamagedPartition,
+  FIELDS,
+  restartAfter,
+  UNCACHED,
+} from '../../../test/support/fixtures/damaged-partition.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import type { Voters } from '../raft/voters.ts'
 
 const NODES = [1, 2, 3]

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { buildBatch } from '../../protocol/record.ts'
 
 test('a follower stays in sync when producers begin to write after a long pause', { tags: 'system' }, () =>

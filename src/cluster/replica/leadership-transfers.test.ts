@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 
 test('brokers that stop together do not hand their partitions back and forth', () =>
   SimulatedCluster.play(async cluster => {

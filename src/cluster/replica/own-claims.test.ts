@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { frameOf } from '../../../test/simulation/gossip-faults.ts'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
+import { frameOf } from '../../../test/support/harness/simulation/gossip-faults.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { decodeFrom } from '../../protocol/codec.ts'
 import { Leaders } from '../links/leaders.ts'

@@ -1,7 +1,7 @@
 /** Tests how a replica carries out what its group asks for. `raft/testdata` has the rules of the group. */
 import { expect, test, vi } from 'vitest'
-import { openOneFollower } from '../../../test/support/one-follower.ts'
-import { append, openOneLog } from '../../../test/support/one-log.ts'
+import { openOneFollower } from '../../../test/support/fixtures/one-follower.ts'
+import { append, openOneLog } from '../../../test/support/fixtures/one-log.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { LogView } from './log-view.ts'
 

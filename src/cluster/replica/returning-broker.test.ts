@@ -1,7 +1,7 @@
 /** Tests what a broker learns after it was away, when the others have removed records in the meantime. */
 import { expect, test } from 'vitest'
 import { entriesOf } from '../../../test/simulation/replica-watch.ts'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import { type BatchOptions, buildBatch } from '../../protocol/record.ts'
 
 const LEADER = 1

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { byEffort } from '../../../test/support/effort.ts'
-import { forEachSeed } from '../../../test/support/seeds.ts'
+import { byEffort } from '../../../test/support/harness/effort.ts'
+import { forEachSeed } from '../../../test/support/harness/seeds.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { isFinished, mergeBatches, type StateBatch } from './state-batches.ts'
 

@@ -1,12 +1,12 @@
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { CoordinatorScript } from '../../../test/support/coordinator-script.ts'
 import {
   client,
   commitRequest,
   joinRequest,
   openCoordinator,
   syncRequest,
-} from '../../../test/support/group-client.ts'
+} from '../../../test/support/clients/group-client.ts'
+import { CoordinatorScript } from '../../../test/support/harness/coordinator-script.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { planCommit } from './offset-commit.ts'
 

@@ -1,8 +1,8 @@
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { CoordinatorScript } from '../../../test/support/coordinator-script.ts'
-import { committed, fetchRequest, openCoordinator } from '../../../test/support/group-client.ts'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
-import { openStateEngine } from '../../../test/support/state-engine.ts'
+import { committed, fetchRequest, openCoordinator } from '../../../test/support/clients/group-client.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
+import { openStateEngine } from '../../../test/support/fakes/state-engine.ts'
+import { CoordinatorScript } from '../../../test/support/harness/coordinator-script.ts'
 import { KafkaError } from '../../protocol/errors.ts'
 import { openMemoryEngine } from '../../storage/engine/memory-engine.ts'
 

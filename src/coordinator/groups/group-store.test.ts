@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
-import { openStateEngine } from '../../../test/support/state-engine.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
+import { openStateEngine } from '../../../test/support/fakes/state-engine.ts'
 import type { KeyedRecord } from '../../protocol/logged-entry.ts'
 import { openMemoryEngine } from '../../storage/engine/memory-engine.ts'
 import type { KeyValueEngine } from '../../storage/engine.ts'

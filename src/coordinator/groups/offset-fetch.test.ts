@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { TestTopics } from '../../../test/support/test-topics.ts'
+import { TestTopics } from '../../../test/support/fakes/test-topics.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { GroupStore, StoredOffset } from './group-store.ts'
 import { fetchOffsets } from './offset-fetch.ts'

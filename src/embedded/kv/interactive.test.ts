@@ -2,7 +2,7 @@
  * @module-tag system
  */
 import { describe, expect, test } from 'vitest'
-import { startLiveBroker } from '../../../test/support/live-broker.ts'
+import { startLiveBroker } from '../../../test/support/fixtures/live-broker.ts'
 import { createCluster } from '../../index.ts'
 
 const start = async () => (await startLiveBroker()).broker

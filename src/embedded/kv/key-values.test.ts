@@ -2,7 +2,7 @@
  * @module-tag system
  */
 import { afterEach, describe, expect, expectTypeOf, test } from 'vitest'
-import { startLiveBroker, temporaryFolder } from '../../../test/support/live-broker.ts'
+import { startLiveBroker, temporaryFolder } from '../../../test/support/fixtures/live-broker.ts'
 import {
   createBroker,
   createCluster,

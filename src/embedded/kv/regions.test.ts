@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { startLiveBroker } from '../../../test/support/live-broker.ts'
+import { startLiveBroker } from '../../../test/support/fixtures/live-broker.ts'
 import { createBroker, createCluster } from '../../index.ts'
 
 test('lists the regions after a split and a merge, with keys as strings or buffers', async () => {

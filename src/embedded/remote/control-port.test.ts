@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, test, vi } from 'vitest'
-import { startLiveBroker } from '../../../test/support/live-broker.ts'
+import { startLiveBroker } from '../../../test/support/fixtures/live-broker.ts'
 import type { Listener, Network } from '../../base/network.ts'
 import { nodeWorld } from '../../base/node/node-world.ts'
 import { CallServer } from './call-server.ts'

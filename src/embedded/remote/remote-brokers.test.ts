@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
-import { QueueMember, testClientFor } from '../../../test/support/heartbeat-member.ts'
+import { QueueMember, testClientFor } from '../../../test/support/clients/heartbeat-member.ts'
 import {
   connectBroker,
   connectCluster,

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
-import { MemoryAccounts } from '../../../test/support/store-accounts.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
+import { MemoryAccounts } from '../../../test/support/fakes/store-accounts.ts'
 import type { NewAccessCommand } from './access-command.ts'
 
 const credentials = [

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { seed } from '../../../test/support/seeds.ts'
+import { seed } from '../../../test/support/harness/seeds.ts'
 import { StoreAccess } from '../../security/store-access.ts'
 import { isIn, spanOf } from '../mvcc/keys.ts'
 import { KeyRights } from './key-rights.ts'

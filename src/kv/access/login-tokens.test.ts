@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
-import { signedLoginsOn } from '../../../test/support/signed-logins.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
+import { signedLoginsOn } from '../../../test/support/fakes/signed-logins.ts'
 import { Credentials, type ScramCredential } from '../../security/credentials.ts'
 import { LoginRecords } from '../../security/login-records.ts'
 import { LoginTokens } from './login-tokens.ts'

@@ -2,10 +2,10 @@
  * @module-tag system
  */
 import { describe, expect, test } from 'vitest'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
-import { storeOf } from '../../../test/support/memory-region.ts'
-import { MemoryRegionLog } from '../../../test/support/memory-region-log.ts'
-import { storeLimits } from '../../../test/support/store-limits.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
+import { storeOf } from '../../../test/support/fakes/memory-region.ts'
+import { MemoryRegionLog } from '../../../test/support/fakes/memory-region-log.ts'
+import { storeLimits } from '../../../test/support/fakes/store-limits.ts'
 import { silentLogger } from '../../base/logger.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { encodeMessage } from '../../protocol/protobuf/protobuf-message.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { keyOf, MemoryStore } from '../../../test/support/memory-store.ts'
+import { keyOf, MemoryStore } from '../../../test/support/fakes/memory-store.ts'
 import { type EngineReader, viewAt } from '../mvcc/view.ts'
 import { History } from './history.ts'
 

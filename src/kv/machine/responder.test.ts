@@ -3,7 +3,7 @@
  */
 
 import { expect, test } from 'vitest'
-import { allOf, keyOf, MemoryStore } from '../../../test/support/memory-store.ts'
+import { allOf, keyOf, MemoryStore } from '../../../test/support/fakes/memory-store.ts'
 import { encodeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { StreamedMessage } from '../../protocol/protobuf/streamed-message.ts'
 import { SortOrder, SortTarget, TxnRequest } from '../messages.ts'

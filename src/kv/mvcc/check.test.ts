@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { storeLimits } from '../../../test/support/store-limits.ts'
+import { storeLimits } from '../../../test/support/fakes/store-limits.ts'
 import { completeMessage, encodeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { TxnRequest } from '../messages.ts'
 import { checkTxn } from './check.ts'

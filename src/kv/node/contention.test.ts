@@ -2,7 +2,7 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 import type { RpcCaller } from '../../base/rpc.ts'
 import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { Compare, CompareTarget, PutRequest, RangeRequest, RequestOp } from '../messages.ts'

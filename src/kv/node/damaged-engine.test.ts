@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest'
-import { contentsOf } from '../../../test/support/folder-contents.ts'
-import { StoreBroker } from '../../../test/support/store-broker.ts'
+import { contentsOf } from '../../../test/support/checkers/folder-contents.ts'
+import { StoreBroker } from '../../../test/support/fixtures/store-broker.ts'
 import { LockedError } from '../../base/disk.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { checkEngine } from '../../storage/directory/engine-check.ts'

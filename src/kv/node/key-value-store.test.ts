@@ -2,11 +2,11 @@
  * @module-tag system
  */
 import { describe, expect, test } from 'vitest'
-import { DamagedPartition, restartAfter } from '../../../test/support/damaged-partition.ts'
-import type { SentHeaders } from '../../../test/support/port-client.ts'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
-import { StoreBroker } from '../../../test/support/store-broker.ts'
-import { callStore } from '../../../test/support/store-calls.ts'
+import type { SentHeaders } from '../../../test/support/clients/port-client.ts'
+import { callStore } from '../../../test/support/clients/store-calls.ts'
+import { DamagedPartition, restartAfter } from '../../../test/support/fixtures/damaged-partition.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
+import { StoreBroker } from '../../../test/support/fixtures/store-broker.ts'
 import { pause } from '../../base/clock.ts'
 import {
   bool,

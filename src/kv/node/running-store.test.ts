@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest'
-import { StoreBroker } from '../../../test/support/store-broker.ts'
+import { StoreBroker } from '../../../test/support/fixtures/store-broker.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 
 // So little memory that the store must write to disk while it opens.

@@ -1,6 +1,6 @@
 import { afterEach, expect, test } from 'vitest'
-import { RawClient } from '../../../test/support/raw-client.ts'
-import { StoreBroker } from '../../../test/support/store-broker.ts'
+import { RawClient } from '../../../test/support/clients/raw-client.ts'
+import { StoreBroker } from '../../../test/support/fixtures/store-broker.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { KV_TOPIC } from '../../protocol/internal/topic-names.ts'
 import { AlterUserScramCredentials } from '../../protocol/messages/alter-user-scram-credentials.ts'

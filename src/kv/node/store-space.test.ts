@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
-import { StoreBroker } from '../../../test/support/store-broker.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
+import { StoreBroker } from '../../../test/support/fixtures/store-broker.ts'
 
 const FULL = 'etcdserver: mvcc: database space exceeded'
 const RESERVE = 20 << 20

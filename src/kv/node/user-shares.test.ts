@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
-import { post } from '../../../test/support/store-calls.ts'
+import { post } from '../../../test/support/clients/store-calls.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
 
 const QUOTA = 400_000
 const VALUE = 'x'.repeat(10_000)

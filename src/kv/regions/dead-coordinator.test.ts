@@ -4,7 +4,7 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { MemoryRegions } from '../../../test/support/memory-regions.ts'
+import { MemoryRegions } from '../../../test/support/fakes/memory-regions.ts'
 import { encodeCommand } from '../machine/command.ts'
 import { Commits } from './commit.ts'
 import { handOver } from './hand-over.ts'

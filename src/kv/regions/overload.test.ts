@@ -1,6 +1,6 @@
 /** Counts the work of a store with regions while many requests compete. */
 import { beforeEach, expect, test, vi } from 'vitest'
-import { MemoryRegions } from '../../../test/support/memory-regions.ts'
+import { MemoryRegions } from '../../../test/support/fakes/memory-regions.ts'
 import { nextTurn } from '../../base/clock.ts'
 import { completeMessage, encodeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { findBlocker } from '../machine/locks.ts'

@@ -4,10 +4,10 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { MemoryRegionLog } from '../../../test/support/memory-region-log.ts'
-import { MemoryRegions } from '../../../test/support/memory-regions.ts'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
-import { backUpHost, recoverPartitions } from '../../../test/support/simulated-restore.ts'
+import { MemoryRegionLog } from '../../../test/support/fakes/memory-region-log.ts'
+import { MemoryRegions } from '../../../test/support/fakes/memory-regions.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
+import { backUpHost, recoverPartitions } from '../../../test/support/fixtures/simulated-restore.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { deleteTopics } from '../../client/topics.ts'
 import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'

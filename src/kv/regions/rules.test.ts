@@ -3,8 +3,8 @@
  * test/mutants/region-mutants.ts weakens each rule.
  */
 import { beforeEach, describe, expect, test } from 'vitest'
-import { openMemoryRegion } from '../../../test/support/memory-region.ts'
-import { MemoryRegions, type SentRequest } from '../../../test/support/memory-regions.ts'
+import { openMemoryRegion } from '../../../test/support/fakes/memory-region.ts'
+import { MemoryRegions, type SentRequest } from '../../../test/support/fakes/memory-regions.ts'
 import { silentLogger } from '../../base/logger.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'

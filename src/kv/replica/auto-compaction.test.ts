@@ -2,9 +2,9 @@
  * @module-tag system
  */
 import { afterEach, expect, test } from 'vitest'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
-import { storeOf } from '../../../test/support/memory-region.ts'
-import { MemoryRegionLog } from '../../../test/support/memory-region-log.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
+import { storeOf } from '../../../test/support/fakes/memory-region.ts'
+import { MemoryRegionLog } from '../../../test/support/fakes/memory-region-log.ts'
 import { silentLogger } from '../../base/logger.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { openMemoryEngine } from '../../storage/engine/memory-engine.ts'

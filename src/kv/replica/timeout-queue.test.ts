@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import { TimeoutQueue } from './timeout-queue.ts'
 
 test('each wait has its own time, although there is one timer', async () => {

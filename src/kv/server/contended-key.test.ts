@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import type { RpcCaller } from '../../base/rpc.ts'
 import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { Compare, CompareTarget, KeyValue } from '../messages.ts'

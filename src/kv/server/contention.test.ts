@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
-import { openMemoryRegion, storeOf } from '../../../test/support/memory-region.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
+import { openMemoryRegion, storeOf } from '../../../test/support/fakes/memory-region.ts'
 import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import type { Outcome } from '../machine/machine.ts'
 import {

@@ -5,7 +5,7 @@
  * @module-tag system
  */
 import { beforeAll, expect, test } from 'vitest'
-import { allOf, keyOf, MemoryStore } from '../../../test/support/memory-store.ts'
+import { allOf, keyOf, MemoryStore } from '../../../test/support/fakes/memory-store.ts'
 import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { CompareTarget, RangeRequest, RequestOp, SortOrder, SortTarget } from '../messages.ts'
 

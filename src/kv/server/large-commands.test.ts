@@ -2,8 +2,8 @@
  * @module-tag system
  */
 import { describe, expect, test } from 'vitest'
-import { MemoryRegionLog } from '../../../test/support/memory-region-log.ts'
-import { allOf, keyOf, MemoryStore } from '../../../test/support/memory-store.ts'
+import { MemoryRegionLog } from '../../../test/support/fakes/memory-region-log.ts'
+import { allOf, keyOf, MemoryStore } from '../../../test/support/fakes/memory-store.ts'
 import { decodeStored, encodeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { encodeCommand } from '../machine/command.ts'
 import { checkStore } from '../machine/store-check.ts'

@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest'
-import { openMemoryRegion, storeOf } from '../../../test/support/memory-region.ts'
+import { openMemoryRegion, storeOf } from '../../../test/support/fakes/memory-region.ts'
 import { Locks } from './locks.ts'
 
 const NAME = Buffer.from('lock')

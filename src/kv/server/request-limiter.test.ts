@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { MemoryStore } from '../../../test/support/memory-store.ts'
+import { MemoryStore } from '../../../test/support/fakes/memory-store.ts'
 import { completeMessage } from '../../protocol/protobuf/protobuf-message.ts'
 import { PutRequest, RequestOp } from '../messages.ts'
 

@@ -2,8 +2,8 @@
  * @module-tag system
  */
 import { describe, expect, test, vi } from 'vitest'
-import { openMemoryRegion, storeOf } from '../../../test/support/memory-region.ts'
-import { storeLimits } from '../../../test/support/store-limits.ts'
+import { openMemoryRegion, storeOf } from '../../../test/support/fakes/memory-region.ts'
+import { storeLimits } from '../../../test/support/fakes/store-limits.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { isIn, type Span, spanOf } from '../mvcc/keys.ts'
 import { type Changes, Watcher } from './watcher.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { createTopic, produce, startLiveBroker } from '../../../test/support/live-broker.ts'
+import { createTopic, produce, startLiveBroker } from '../../../test/support/fixtures/live-broker.ts'
 import { Compression, decompress, decompressAside } from '../compression.ts'
 import { ErrorCode } from '../errors.ts'
 import { buildBatch, withRecords } from '../record.ts'

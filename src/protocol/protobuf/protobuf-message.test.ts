@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { seed } from '../../../test/support/seeds.ts'
+import { seed } from '../../../test/support/harness/seeds.ts'
 import {
   bool,
   bytes,

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { part, writeMetrics } from '../../../test/support/otlp-writer.ts'
-import { seed } from '../../../test/support/seeds.ts'
+import { part, writeMetrics } from '../../../test/support/clients/otlp-writer.ts'
+import { seed } from '../../../test/support/harness/seeds.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { DecodeError } from '../reader.ts'
 import { readMetricPoints } from './otlp-metrics.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { pairOf } from '../../../test/support/json-schema-pairs.ts'
-import { disagreements, VERDICTS_TIMEOUT_MS } from '../../../test/support/registry-verdicts.ts'
+import { disagreements, VERDICTS_TIMEOUT_MS } from '../../../test/support/checkers/registry-verdicts.ts'
+import { pairOf } from '../../../test/support/fixtures/json-schema-pairs.ts'
 import { jsonSchema } from './json-schema.ts'
 
 const recording = new URL('testdata/verdicts.txt', import.meta.url)

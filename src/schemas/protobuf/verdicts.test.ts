@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { pairOf } from '../../../test/support/protobuf-pairs.ts'
-import { disagreements, VERDICTS_TIMEOUT_MS } from '../../../test/support/registry-verdicts.ts'
+import { disagreements, VERDICTS_TIMEOUT_MS } from '../../../test/support/checkers/registry-verdicts.ts'
+import { pairOf } from '../../../test/support/fixtures/protobuf-pairs.ts'
 import { protobuf } from './protobuf.ts'
 
 const recording = new URL('testdata/verdicts.txt', import.meta.url)

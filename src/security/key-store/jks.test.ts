@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { certificatePath, certificateText } from '../../../test/support/certificates.ts'
+import { certificatePath, certificateText } from '../../../test/support/fixtures/certificates.ts'
 import { readAuthorities, readIdentity } from './key-store.ts'
 import { KeyStoreError } from './key-store-error.ts'
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { BusScene } from '../../../test/support/bus-scene.ts'
+import { BusScene } from '../../../test/support/fixtures/bus-fixture.ts'
 
 test('an unknown path names the document that lists the routes', () =>
   BusScene.play(async scene => {

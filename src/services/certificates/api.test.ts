@@ -6,8 +6,8 @@ import {
   grant,
   passwordOf,
   passwordsOf,
-} from '../../../test/support/console-users.ts'
-import { startLiveBroker } from '../../../test/support/live-broker.ts'
+} from '../../../test/support/fixtures/console-users.ts'
+import { startLiveBroker } from '../../../test/support/fixtures/live-broker.ts'
 import { nodeWorld } from '../../base/node/node-world.ts'
 import { KafkaClient } from '../../client/kafka-client.ts'
 import { createCluster, type EmbeddedBroker } from '../../index.ts'

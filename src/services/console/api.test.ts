@@ -3,8 +3,8 @@
  */
 import * as v from 'valibot'
 import { expect, test } from 'vitest'
-import { CONSOLE_PORT, ConsoleScene } from '../../../test/support/console-scene.ts'
-import { aclOf } from '../../../test/support/console-users.ts'
+import { CONSOLE_PORT, ConsoleScene } from '../../../test/support/fixtures/console-fixture.ts'
+import { aclOf } from '../../../test/support/fixtures/console-users.ts'
 import type { HttpHandler } from '../../base/http/http.ts'
 import { type LogFields, silentLogger } from '../../base/logger.ts'
 import { deleteAcls } from '../../client/admin/acls.ts'

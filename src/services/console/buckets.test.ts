@@ -12,7 +12,7 @@ import {
   passwordOf,
   passwordsOf,
   type Users,
-} from '../../../test/support/console-users.ts'
+} from '../../../test/support/fixtures/console-users.ts'
 import { nodeWorld } from '../../base/node/node-world.ts'
 import { parseAddress } from '../../client/address.ts'
 import { KafkaClient } from '../../client/kafka-client.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { CONSOLE_PORT, ConsoleScene } from '../../../test/support/console-scene.ts'
+import { CONSOLE_PORT, ConsoleScene } from '../../../test/support/fixtures/console-fixture.ts'
 import { serveAsset } from './assets.ts'
 
 test('every response has the policy, and none has a cookie or opens itself to other sites', () =>

@@ -5,8 +5,8 @@
  */
 import * as v from 'valibot'
 import { expect, test } from 'vitest'
-import { type Caller, ConsoleScene } from '../../../test/support/console-scene.ts'
-import { createVolume } from '../../../test/support/export-scene.ts'
+import { type Caller, ConsoleScene } from '../../../test/support/fixtures/console-fixture.ts'
+import { createVolume } from '../../../test/support/fixtures/export-fixture.ts'
 import { commitOffsets } from '../../client/group-offsets.ts'
 import { SERVICES } from '../index.ts'
 import { open } from './console.ts'

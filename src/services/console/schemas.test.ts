@@ -1,5 +1,9 @@
 import { expect, test } from 'vitest'
-import { type Caller, ConsoleScene, type SceneOptions } from '../../../test/support/console-scene.ts'
+import {
+  type Caller,
+  ConsoleScene,
+  type SceneOptions,
+} from '../../../test/support/fixtures/console-fixture.ts'
 
 function play(story: (scene: ConsoleScene) => Promise<void>, options: SceneOptions = {}) {
   return ConsoleScene.play(story, {

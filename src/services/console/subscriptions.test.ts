@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { BusScene } from '../../../test/support/bus-scene.ts'
-import { ConsoleScene } from '../../../test/support/console-scene.ts'
+import { BusScene } from '../../../test/support/fixtures/bus-fixture.ts'
+import { ConsoleScene } from '../../../test/support/fixtures/console-fixture.ts'
 
 const billing = { name: 'billing', topics: ['orders'], sink: 'http://93.184.216.34/hook' }
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
-import { StoreBroker } from '../../../test/support/store-broker.ts'
-import { post } from '../../../test/support/store-calls.ts'
+import { post } from '../../../test/support/clients/store-calls.ts'
+import { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
+import { StoreBroker } from '../../../test/support/fixtures/store-broker.ts'
 
 test('the members have their names, and the URLs for clients and for the other members', () =>
   SimulatedCluster.play(

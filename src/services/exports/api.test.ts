@@ -1,8 +1,8 @@
 /** @module-tag system */
 import { expect, test } from 'vitest'
-import { CONSOLE_PORT, type ConsoleScene } from '../../../test/support/console-scene.ts'
-import { basicLogin } from '../../../test/support/console-users.ts'
-import { createVolume, playExports } from '../../../test/support/export-scene.ts'
+import { CONSOLE_PORT, type ConsoleScene } from '../../../test/support/fixtures/console-fixture.ts'
+import { basicLogin } from '../../../test/support/fixtures/console-users.ts'
+import { createVolume, playExports } from '../../../test/support/fixtures/export-fixture.ts'
 import { ipPrefixOf } from '../../base/ip-address.ts'
 
 const SIZE = { size: 1 << 20 }

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
-import { MemoryFileSystem } from '../../../test/support/memory-file-system.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
+import { MemoryFileSystem } from '../../../test/support/fakes/memory-file-system.ts'
 import { silentLogger } from '../../base/logger.ts'
 import type { FileSystem } from './state/machine.ts'
 import { ROOT } from './state/model.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { loggedLines } from '../../../test/support/logged-lines.ts'
-import { playS3 } from '../../../test/support/s3-scene.ts'
+import { loggedLines } from '../../../test/support/fakes/logged-lines.ts'
+import { playS3 } from '../../../test/support/fixtures/s3-fixture.ts'
 
 test.each([
   ['http://broker-1:9000', true],

@@ -2,7 +2,7 @@
  * @module-tag system
  */
 import { expect, test, vi } from 'vitest'
-import { RegistryScene, recordWith } from '../../../test/support/registry-scene.ts'
+import { RegistryScene, recordWith } from '../../../test/support/fixtures/registry-fixture.ts'
 import { describeConfigs } from '../../client/admin/configs.ts'
 import { ErrorCode, isRetriable } from '../../protocol/errors.ts'
 import { writePrefix } from '../../schemas/wire-format.ts'

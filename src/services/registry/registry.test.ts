@@ -2,9 +2,9 @@
  * @module-tag system
  */
 import { expect, test, vi } from 'vitest'
-import { RegistryScene, recordWith } from '../../../test/support/registry-scene.ts'
-import type { SimulatedCluster } from '../../../test/support/simulated-cluster.ts'
-import { backUpHost, restoreHost } from '../../../test/support/simulated-restore.ts'
+import { RegistryScene, recordWith } from '../../../test/support/fixtures/registry-fixture.ts'
+import type { SimulatedCluster } from '../../../test/support/fixtures/simulated-cluster.ts'
+import { backUpHost, restoreHost } from '../../../test/support/fixtures/simulated-restore.ts'
 import { JUMPED_MIN } from '../../base/counter-jump.ts'
 import { silentLogger } from '../../base/logger.ts'
 import { deleteTopics } from '../../client/topics.ts'

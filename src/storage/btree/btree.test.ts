@@ -2,8 +2,8 @@
  * @module-tag system
  */
 import { expect, test, vi } from 'vitest'
-import { durableBySync } from '../../../test/support/durable-by-sync.ts'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
+import { durableBySync } from '../../../test/support/fakes/durable-by-sync.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import { CorruptionError } from '../../base/disk.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { describeDurableEngine } from '../engine/crash.contract.ts'

@@ -2,7 +2,7 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { seed } from '../../../test/support/seeds.ts'
+import { seed } from '../../../test/support/harness/seeds.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { PendingPages } from './freelist.ts'
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { seed } from '../../../test/support/seeds.ts'
+import { seed } from '../../../test/support/harness/seeds.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { Cell } from './cell.ts'
 import { Page } from './page.ts'

@@ -2,9 +2,9 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { byEffort } from '../../../test/support/effort.ts'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
-import { seed } from '../../../test/support/seeds.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
+import { byEffort } from '../../../test/support/harness/effort.ts'
+import { seed } from '../../../test/support/harness/seeds.ts'
 import { readWhole } from '../../base/disk.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { SeededRandom } from '../../base/random.ts'

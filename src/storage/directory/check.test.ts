@@ -2,7 +2,14 @@
  * @module-tag system
  */
 import { describe, expect, test } from 'vitest'
-import { append, FOLDER, openOneLog, ROOT, rollWith, writeIdentity } from '../../../test/support/one-log.ts'
+import {
+  append,
+  FOLDER,
+  openOneLog,
+  ROOT,
+  rollWith,
+  writeIdentity,
+} from '../../../test/support/fixtures/one-log.ts'
 import { readWhole } from '../../base/disk.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { buildEndTransactionMarker } from '../../protocol/record-control.ts'

@@ -12,7 +12,7 @@ import {
   openOneLog,
   readAll,
   rollWith,
-} from '../../../test/support/one-log.ts'
+} from '../../../test/support/fixtures/one-log.ts'
 import { pause } from '../../base/clock.ts'
 import { readWhole } from '../../base/disk.ts'
 import type { FaultRule } from '../../base/memory/memory-disk.ts'

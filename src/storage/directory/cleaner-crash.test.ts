@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest'
-import { CASE_STEP } from '../../../test/support/effort.ts'
 import {
   append,
   linesOf,
@@ -8,7 +7,8 @@ import {
   readAll,
   rollWith,
   segmentFiles,
-} from '../../../test/support/one-log.ts'
+} from '../../../test/support/fixtures/one-log.ts'
+import { CASE_STEP } from '../../../test/support/harness/effort.ts'
 import { silentLogger } from '../../base/logger.ts'
 import type { PowerCut } from '../../base/memory/memory-disk.ts'
 import { SeededRandom } from '../../base/random.ts'

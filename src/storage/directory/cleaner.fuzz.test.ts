@@ -4,9 +4,15 @@
  * power at a random change to the disk. The estimated number of keys must always fit the log as it is then.
  */
 import { expect, test } from 'vitest'
-import { casesByEffort } from '../../../test/support/effort.ts'
-import { type KeyedRecord, type OneLog, openOneLog, ROOT, readAll } from '../../../test/support/one-log.ts'
-import { forEachSeed } from '../../../test/support/seeds.ts'
+import {
+  type KeyedRecord,
+  type OneLog,
+  openOneLog,
+  ROOT,
+  readAll,
+} from '../../../test/support/fixtures/one-log.ts'
+import { casesByEffort } from '../../../test/support/harness/effort.ts'
+import { forEachSeed } from '../../../test/support/harness/seeds.ts'
 import { HyperLogLog } from '../../base/collections/hyper-log-log.ts'
 import { silentLogger } from '../../base/logger.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'

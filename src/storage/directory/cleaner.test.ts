@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import {
   append,
   cleanerOf,
@@ -13,7 +13,7 @@ import {
   rollWith,
   segmentFiles,
   writeIdentity,
-} from '../../../test/support/one-log.ts'
+} from '../../../test/support/fixtures/one-log.ts'
 import { readWhole } from '../../base/disk.ts'
 import { hasDeleteHorizon, lastOffsetOf } from '../../protocol/record-batch.ts'
 import { endOffsetOf, Guard } from '../log/guard.ts'

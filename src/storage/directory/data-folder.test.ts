@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { crashEverywhere } from '../../../test/support/crash-everywhere.ts'
-import { contentsOf } from '../../../test/support/folder-contents.ts'
+import { contentsOf } from '../../../test/support/checkers/folder-contents.ts'
+import { crashEverywhere } from '../../../test/support/harness/crash-everywhere.ts'
 import { type Disk, LockedError, readWhole, replaceFile } from '../../base/disk.ts'
 import { silentLogger } from '../../base/logger.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'

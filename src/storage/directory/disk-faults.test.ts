@@ -9,7 +9,7 @@ import {
   openOneLog,
   readAll,
   segmentFiles,
-} from '../../../test/support/one-log.ts'
+} from '../../../test/support/fixtures/one-log.ts'
 import type { FaultRule } from '../../base/memory/memory-disk.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { TailCache } from '../log/tail-cache.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { type OneLog, openOneLog, ROOT } from '../../../test/support/one-log.ts'
+import { type OneLog, openOneLog, ROOT } from '../../../test/support/fixtures/one-log.ts'
 import type { DiskSpace as Space } from '../../base/disk.ts'
 import { type LogFields, silentLogger } from '../../base/logger.ts'
 import { DiskSpace, type DiskSpaceOptions } from './disk-space.ts'

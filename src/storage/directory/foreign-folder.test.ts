@@ -1,8 +1,8 @@
 /** Tests of partition folders that this broker did not write. */
 import { expect, test } from 'vitest'
-import { listKafkaFiles, readKafkaFile } from '../../../test/support/kafka-log.ts'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
-import { linesOf, ROOT, readAll } from '../../../test/support/one-log.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
+import { listKafkaFiles, readKafkaFile } from '../../../test/support/fixtures/kafka-log.ts'
+import { linesOf, ROOT, readAll } from '../../../test/support/fixtures/one-log.ts'
 import { BufferPool } from '../../base/buffer-pool.ts'
 import { silentLogger } from '../../base/logger.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'

@@ -2,7 +2,7 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { append, openOneLog } from '../../../test/support/one-log.ts'
+import { append, openOneLog } from '../../../test/support/fixtures/one-log.ts'
 import { DeadDiskError } from '../../base/memory/memory-disk.ts'
 import type { HardState } from '../log/replica-checkpoint.ts'
 import { emptyJournal } from './offline-directory.ts'

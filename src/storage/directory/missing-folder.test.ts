@@ -11,7 +11,7 @@ import {
   type OneLog,
   openOneLog,
   readAll,
-} from '../../../test/support/one-log.ts'
+} from '../../../test/support/fixtures/one-log.ts'
 import type { Logger } from '../../base/logger.ts'
 import { RetentionClock } from '../../base/retention-clock.ts'
 import { KafkaError } from '../../protocol/errors.ts'

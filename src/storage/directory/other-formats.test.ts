@@ -3,7 +3,7 @@
  * such partitions.
  */
 import { describe, expect, test } from 'vitest'
-import { readOldMessages } from '../../../test/support/kafka-log.ts'
+import { readOldMessages } from '../../../test/support/fixtures/kafka-log.ts'
 import {
   append,
   FOLDER,
@@ -12,7 +12,7 @@ import {
   openOneLog,
   ROOT,
   readAll,
-} from '../../../test/support/one-log.ts'
+} from '../../../test/support/fixtures/one-log.ts'
 import { readWhole, replaceFile } from '../../base/disk.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { buildBatch } from '../../protocol/record.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import {
   append,
   FOLDER,
@@ -8,7 +8,7 @@ import {
   ROOT,
   readAll,
   writeIdentity,
-} from '../../../test/support/one-log.ts'
+} from '../../../test/support/fixtures/one-log.ts'
 import { LockedError, readWhole, replaceFile } from '../../base/disk.ts'
 import type { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { buildBatch } from '../../protocol/record.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { copyFolder } from '../../../test/support/copied-folder.ts'
+import { copyFolder } from '../../../test/support/fixtures/copied-folder.ts'
 import {
   append,
   FOLDER,
@@ -9,7 +9,7 @@ import {
   openOneLog,
   ROOT,
   readAll,
-} from '../../../test/support/one-log.ts'
+} from '../../../test/support/fixtures/one-log.ts'
 import { readWhole, replaceFile } from '../../base/disk.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { segmentName } from '../log/segment-names.ts'

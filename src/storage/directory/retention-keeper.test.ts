@@ -7,7 +7,7 @@ import {
   openOneLog,
   rollWith,
   segmentFiles,
-} from '../../../test/support/one-log.ts'
+} from '../../../test/support/fixtures/one-log.ts'
 import { silentLogger } from '../../base/logger.ts'
 import { RetentionClock } from '../../base/retention-clock.ts'
 import { RetentionKeeper } from './retention-keeper.ts'

@@ -13,7 +13,7 @@ import {
   ROOT,
   readAll,
   rollWith,
-} from '../../../test/support/one-log.ts'
+} from '../../../test/support/fixtures/one-log.ts'
 import { CorruptionError, readWhole, replaceFile } from '../../base/disk.ts'
 import { silentLogger } from '../../base/logger.ts'
 import type { MemoryDisk } from '../../base/memory/memory-disk.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { SimulatedHost, Simulation } from '../../../test/simulation/simulation.ts'
-import { append, FOLDER, type OneLog, openOneLog, rollWith } from '../../../test/support/one-log.ts'
+import { append, FOLDER, type OneLog, openOneLog, rollWith } from '../../../test/support/fixtures/one-log.ts'
+import { SimulatedHost, Simulation } from '../../../test/support/harness/simulation/simulation.ts'
 import { pause } from '../../base/clock.ts'
 import { readWhole, replaceFile } from '../../base/disk.ts'
 import { silentLogger } from '../../base/logger.ts'

@@ -10,7 +10,7 @@ import {
   openOneLog,
   ROOT,
   readAll,
-} from '../../../test/support/one-log.ts'
+} from '../../../test/support/fixtures/one-log.ts'
 import { readWhole, replaceFile } from '../../base/disk.ts'
 import { silentLogger } from '../../base/logger.ts'
 import type { MemoryDisk } from '../../base/memory/memory-disk.ts'

@@ -1,6 +1,6 @@
 /** Tests of what a log knows of its transactions, whatever has happened to its files. */
 import { expect, test } from 'vitest'
-import { listKafkaFiles, readKafkaFile } from '../../../test/support/kafka-log.ts'
+import { listKafkaFiles, readKafkaFile } from '../../../test/support/fixtures/kafka-log.ts'
 import {
   append,
   cleanerOf,
@@ -12,7 +12,7 @@ import {
   ROOT,
   readAll,
   rollWith,
-} from '../../../test/support/one-log.ts'
+} from '../../../test/support/fixtures/one-log.ts'
 import { readWhole, replaceFile } from '../../base/disk.ts'
 import { silentLogger } from '../../base/logger.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'

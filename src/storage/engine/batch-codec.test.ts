@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { seed } from '../../../test/support/seeds.ts'
+import { seed } from '../../../test/support/harness/seeds.ts'
 import { CorruptionError } from '../../base/disk.ts'
 import { SeededRandom } from '../../base/random.ts'
 import type { Operation } from '../engine.ts'

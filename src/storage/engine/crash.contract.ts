@@ -6,9 +6,9 @@
  * Also runs the tests of `fault.contract.ts`, in which the disk fails or is full.
  */
 import { describe, expect, test } from 'vitest'
-import { CASE_STEP, casesByEffort } from '../../../test/support/effort.ts'
-import { EngineHistory, type Moment, type OpenEngine } from '../../../test/support/engine-history.ts'
-import { seed } from '../../../test/support/seeds.ts'
+import { EngineHistory, type Moment, type OpenEngine } from '../../../test/support/checkers/engine-history.ts'
+import { CASE_STEP, casesByEffort } from '../../../test/support/harness/effort.ts'
+import { seed } from '../../../test/support/harness/seeds.ts'
 import { MemoryDisk, type PowerCut } from '../../base/memory/memory-disk.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { named, testFaults } from './fault.contract.ts'

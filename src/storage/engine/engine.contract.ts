@@ -6,8 +6,8 @@
  */
 import * as fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { CASE_STEP, casesByEffort } from '../../../test/support/effort.ts'
-import { seed } from '../../../test/support/seeds.ts'
+import { CASE_STEP, casesByEffort } from '../../../test/support/harness/effort.ts'
+import { seed } from '../../../test/support/harness/seeds.ts'
 import { MemoryDisk, type MemoryDiskOptions } from '../../base/memory/memory-disk.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { type Entry, KEY_BYTES_MAX, type KeyRange, type KeyValueEngine, type Operation } from '../engine.ts'

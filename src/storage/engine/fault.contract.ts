@@ -5,8 +5,8 @@
  * - After a failed write or sync, all durable batches are still there.
  */
 import { expect, test } from 'vitest'
-import { byEffort, CASE_STEP } from '../../../test/support/effort.ts'
-import { EngineHistory, type Moment, type OpenEngine } from '../../../test/support/engine-history.ts'
+import { EngineHistory, type Moment, type OpenEngine } from '../../../test/support/checkers/engine-history.ts'
+import { byEffort, CASE_STEP } from '../../../test/support/harness/effort.ts'
 import { CorruptionError, readWhole } from '../../base/disk.ts'
 import { type FaultRule, MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { SeededRandom } from '../../base/random.ts'

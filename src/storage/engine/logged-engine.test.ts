@@ -1,7 +1,7 @@
 /**
  * @module-tag system
  */
-import { openLoggedMemoryEngine } from '../../../test/support/logged-memory-engine.ts'
+import { openLoggedMemoryEngine } from '../../../test/support/fakes/logged-memory-engine.ts'
 import { describeDurableEngine } from './crash.contract.ts'
 
 describeDurableEngine('memory with a write-ahead log', openLoggedMemoryEngine, 300)

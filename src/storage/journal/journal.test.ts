@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest'
-import { damageFile, damages } from '../../../test/support/file-damages.ts'
-import { append, type OneLog, openOneLog, ROOT, readAll } from '../../../test/support/one-log.ts'
+import { damageFile, damages } from '../../../test/support/fixtures/file-damages.ts'
+import { append, type OneLog, openOneLog, ROOT, readAll } from '../../../test/support/fixtures/one-log.ts'
 import type { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { buildBatch } from '../../protocol/record.ts'

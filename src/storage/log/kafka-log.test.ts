@@ -3,7 +3,7 @@
  * exactly the same bytes.
  */
 import { expect, test } from 'vitest'
-import { listKafkaFiles, readKafkaFile } from '../../../test/support/kafka-log.ts'
+import { listKafkaFiles, readKafkaFile } from '../../../test/support/fixtures/kafka-log.ts'
 import {
   baseOffsetOf,
   batchBytesOf,

@@ -8,7 +8,7 @@ import {
   readAll,
   rollWith,
   segmentFiles,
-} from '../../../test/support/one-log.ts'
+} from '../../../test/support/fixtures/one-log.ts'
 import { readBase } from './base-file.ts'
 import { removeLeftovers, segmentsBelowStart, setSegmentsAside } from './log-start.ts'
 

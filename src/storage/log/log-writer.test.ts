@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest'
-import { append, type OneLog, openOneLog, readAll } from '../../../test/support/one-log.ts'
+import { append, type OneLog, openOneLog, readAll } from '../../../test/support/fixtures/one-log.ts'
 import { buildBatch } from '../../protocol/record.ts'
 
 const LARGE = 'v'.repeat(2_000)

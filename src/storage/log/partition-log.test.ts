@@ -1,5 +1,5 @@
 import { describe, expect, test, vi } from 'vitest'
-import { append, linesOf, type OneLog, openOneLog, readAll } from '../../../test/support/one-log.ts'
+import { append, linesOf, type OneLog, openOneLog, readAll } from '../../../test/support/fixtures/one-log.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { batchPositions, lastOffsetOf } from '../../protocol/record-batch.ts'
 import { RecordCursor } from '../../protocol/record-cursor.ts'

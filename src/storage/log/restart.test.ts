@@ -2,7 +2,6 @@
  * @module-tag system
  */
 import { describe, expect, test } from 'vitest'
-import { crashEverywhere } from '../../../test/support/crash-everywhere.ts'
 import {
   append,
   FOLDER,
@@ -12,7 +11,8 @@ import {
   readAll,
   segmentFiles,
   writeIdentity,
-} from '../../../test/support/one-log.ts'
+} from '../../../test/support/fixtures/one-log.ts'
+import { crashEverywhere } from '../../../test/support/harness/crash-everywhere.ts'
 import type { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { buildBatch, readRecords } from '../../protocol/record.ts'
 import { checkDirectory } from '../directory/check.ts'

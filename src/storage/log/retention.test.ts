@@ -6,7 +6,7 @@ import {
   openHourly,
   openOneLog,
   rollWith,
-} from '../../../test/support/one-log.ts'
+} from '../../../test/support/fixtures/one-log.ts'
 import { readWhole } from '../../base/disk.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { findExpired } from './retention.ts'

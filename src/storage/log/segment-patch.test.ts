@@ -1,6 +1,4 @@
 import { expect, test } from 'vitest'
-import { crashEverywhere } from '../../../test/support/crash-everywhere.ts'
-import { CASE_STEP } from '../../../test/support/effort.ts'
 import {
   append,
   type OneLog,
@@ -8,7 +6,9 @@ import {
   readBatches,
   rollWith,
   segmentFiles,
-} from '../../../test/support/one-log.ts'
+} from '../../../test/support/fixtures/one-log.ts'
+import { crashEverywhere } from '../../../test/support/harness/crash-everywhere.ts'
+import { CASE_STEP } from '../../../test/support/harness/effort.ts'
 import { readWhole } from '../../base/disk.ts'
 import type { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { buildBatch } from '../../protocol/record.ts'

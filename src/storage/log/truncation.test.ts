@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { linesOf, type OneLog, openOneLog, readAll } from '../../../test/support/one-log.ts'
+import { linesOf, type OneLog, openOneLog, readAll } from '../../../test/support/fixtures/one-log.ts'
 import { buildBatch } from '../../protocol/record.ts'
 
 /** Opens a log whose records are committed only by `commitTo`, as if there were other replicas. */

@@ -1,5 +1,5 @@
 import { describe } from 'vitest'
-import { describeTranscripts } from '../../../test/support/transcript.ts'
+import { describeTranscripts } from '../../../test/support/harness/transcript.ts'
 import { type LevelTable, pickCompaction } from './compaction-picker.ts'
 
 const limits = { level0Tables: 4, levelBytes: 100, ratio: 10 }

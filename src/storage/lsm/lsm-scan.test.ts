@@ -2,8 +2,8 @@
  * @module-tag system
  */
 import { afterEach, describe, expect, test, vi } from 'vitest'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
-import { seed } from '../../../test/support/seeds.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
+import { seed } from '../../../test/support/harness/seeds.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { openMemoryEngine } from '../engine/memory-engine.ts'

@@ -1,8 +1,8 @@
 /**
  * @module-tag system
  */
-import { durableBySync } from '../../../test/support/durable-by-sync.ts'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
+import { durableBySync } from '../../../test/support/fakes/durable-by-sync.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import type { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { describeDurableEngine } from '../engine/crash.contract.ts'
 import { describeEngine } from '../engine/engine.contract.ts'

@@ -6,7 +6,7 @@ import {
   removeRange,
   tableLines,
   writeTables,
-} from '../../../test/support/written-tables.ts'
+} from '../../../test/support/fixtures/written-tables.ts'
 import { Table } from './table/table.ts'
 
 test('keeps the versions of a key that a snapshot or the present can see', async () => {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { OwnWrites } from './own-writes.ts'
 

@@ -4,9 +4,9 @@
  * test runs random scripts with power cuts at random moments.
  */
 import { expect, test } from 'vitest'
-import { CASE_STEP, casesByEffort } from '../../../test/support/effort.ts'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
-import { forEachSeed } from '../../../test/support/seeds.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
+import { CASE_STEP, casesByEffort } from '../../../test/support/harness/effort.ts'
+import { forEachSeed } from '../../../test/support/harness/seeds.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { openWal, type Wal } from './wal.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { CASE_STEP } from '../../../test/support/effort.ts'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
+import { CASE_STEP } from '../../../test/support/harness/effort.ts'
 import { CorruptionError, readWhole } from '../../base/disk.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'
 import { UnknownVersionError } from '../sealed-file.ts'

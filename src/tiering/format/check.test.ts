@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
-import { MemoryObjectStore } from '../../../test/support/memory-object-store.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
+import { MemoryObjectStore } from '../../../test/support/fakes/memory-object-store.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { Archive, ArchiveCache } from './archive.ts'
 import { listPartitions, listTopics } from './catalog.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { MemoryArchive } from '../../../test/support/memory-archive.ts'
-import { batchHeader } from '../../../test/support/producer-batches.ts'
+import { MemoryArchive } from '../../../test/support/fakes/memory-archive.ts'
+import { batchHeader } from '../../../test/support/fixtures/producer-batches.ts'
 import { CorruptionError } from '../../base/disk.ts'
 import { DEFAULT_LOG_SETTINGS } from '../../storage/log/log-settings.ts'
 import { joinSpans, type Piece } from './manifest.ts'

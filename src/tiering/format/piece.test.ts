@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { batchHeader, markerBatch } from '../../../test/support/producer-batches.ts'
+import { batchHeader, markerBatch } from '../../../test/support/fixtures/producer-batches.ts'
 import { confineAborted } from './piece.ts'
 
 test('an aborted transaction that began in an earlier piece stays before the later ones of its producer', () => {

@@ -1,7 +1,11 @@
 import { expect, test } from 'vitest'
-import { CompactedArchive, type Entry, RETENTION_MS } from '../../../test/support/compacted-archive.ts'
-import { byEffort } from '../../../test/support/effort.ts'
-import { forEachSeed } from '../../../test/support/seeds.ts'
+import {
+  CompactedArchive,
+  type Entry,
+  RETENTION_MS,
+} from '../../../test/support/fixtures/compacted-archive.ts'
+import { byEffort } from '../../../test/support/harness/effort.ts'
+import { forEachSeed } from '../../../test/support/harness/seeds.ts'
 import { ObjectStoreError } from '../../base/objects/object-store.ts'
 import { SeededRandom } from '../../base/random.ts'
 import { buildBatch } from '../../protocol/record.ts'

@@ -4,8 +4,8 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { backUpHost, type KeptBackup, restoreHost } from '../../../test/support/simulated-restore.ts'
-import { TierScene } from '../../../test/support/tier-scene.ts'
+import { backUpHost, type KeptBackup, restoreHost } from '../../../test/support/fixtures/simulated-restore.ts'
+import { TierScene } from '../../../test/support/fixtures/tier-fixture.ts'
 import { adoptBucket } from '../../client/admin/adoption.ts'
 import { TransactionalProducer } from '../../client/records/transactional-producer.ts'
 

@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest'
-import { QueueMember } from '../../../test/support/heartbeat-member.ts'
+import { QueueMember } from '../../../test/support/clients/heartbeat-member.ts'
 import {
   backUpHost,
   type KeptBackup,
   recoverPartitions,
   restoreHost,
   snapshotOf,
-} from '../../../test/support/simulated-restore.ts'
-import { TierScene } from '../../../test/support/tier-scene.ts'
+} from '../../../test/support/fixtures/simulated-restore.ts'
+import { TierScene } from '../../../test/support/fixtures/tier-fixture.ts'
 import { alterConfigs } from '../../client/admin/configs.ts'
 import { commitOffsets, fetchCommitted } from '../../client/group-offsets.ts'
 import { alterShareOffsets, fetchShareOffsets } from '../../client/share/share-offsets.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../test/support/manual-clock.ts'
-import { MemoryObjectStore } from '../../../test/support/memory-object-store.ts'
+import { ManualClock } from '../../../test/support/fakes/manual-clock.ts'
+import { MemoryObjectStore } from '../../../test/support/fakes/memory-object-store.ts'
 import { BufferPool } from '../../base/buffer-pool.ts'
 import { silentLogger } from '../../base/logger.ts'
 import { MemoryDisk } from '../../base/memory/memory-disk.ts'

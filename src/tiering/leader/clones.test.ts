@@ -4,8 +4,8 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { SimulatedHost } from '../../../test/simulation/simulation.ts'
-import { TierScene } from '../../../test/support/tier-scene.ts'
+import { TierScene } from '../../../test/support/fixtures/tier-fixture.ts'
+import { SimulatedHost } from '../../../test/support/harness/simulation/simulation.ts'
 import { deleteTopics } from '../../client/topics.ts'
 import { buildBatch } from '../../protocol/record.ts'
 

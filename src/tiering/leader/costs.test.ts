@@ -5,8 +5,8 @@
  */
 import { expect, test } from 'vitest'
 import { bytesFrom } from '../../../test/simulation/replica-watch.ts'
-import { casesByEffort } from '../../../test/support/effort.ts'
-import { TierScene } from '../../../test/support/tier-scene.ts'
+import { TierScene } from '../../../test/support/fixtures/tier-fixture.ts'
+import { casesByEffort } from '../../../test/support/harness/effort.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { batchPositions } from '../../protocol/record-batch.ts'
 import { Draft } from '../format/draft.ts'

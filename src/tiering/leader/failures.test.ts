@@ -5,9 +5,9 @@
  */
 
 import { describe, expect, test } from 'vitest'
-import type { StoreCall } from '../../../test/support/memory-object-store.ts'
-import { TIERED, TierScene } from '../../../test/support/tier-scene.ts'
-import { TransactionalClient } from '../../../test/support/transactional-client.ts'
+import { TransactionalClient } from '../../../test/support/clients/transactional-client.ts'
+import type { StoreCall } from '../../../test/support/fakes/memory-object-store.ts'
+import { TIERED, TierScene } from '../../../test/support/fixtures/tier-fixture.ts'
 import { electLeaders } from '../../client/admin/elections.ts'
 import { reassignPartitions } from '../../client/admin/reassignments.ts'
 import { PeerMethod } from '../../cluster/links/peer-methods.ts'

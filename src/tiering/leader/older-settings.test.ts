@@ -1,7 +1,7 @@
 /** @module-tag system */
 import { expect, test } from 'vitest'
-import { backUpHost, restoreHost } from '../../../test/support/simulated-restore.ts'
-import { runAlterCommand, TierScene } from '../../../test/support/tier-scene.ts'
+import { backUpHost, restoreHost } from '../../../test/support/fixtures/simulated-restore.ts'
+import { runAlterCommand, TierScene } from '../../../test/support/fixtures/tier-fixture.ts'
 import { alterConfigs } from '../../client/admin/configs.ts'
 import { buildBatch } from '../../protocol/record.ts'
 import { formatManifest, parseManifest } from '../format/manifest.ts'

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { TierScene } from '../../../test/support/tier-scene.ts'
+import { TierScene } from '../../../test/support/fixtures/tier-fixture.ts'
 import { TurnBudget } from '../../base/clock.ts'
 import { Producer } from '../../client/producer.ts'
 import { readRecords } from '../../protocol/record.ts'

@@ -5,7 +5,7 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { TierScene } from '../../../test/support/tier-scene.ts'
+import { TierScene } from '../../../test/support/fixtures/tier-fixture.ts'
 import { reassignPartitions } from '../../client/admin/reassignments.ts'
 import { deleteTopics } from '../../client/topics.ts'
 import { buildBatch } from '../../protocol/record.ts'

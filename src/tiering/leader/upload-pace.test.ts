@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { TierScene } from '../../../test/support/tier-scene.ts'
+import { TierScene } from '../../../test/support/fixtures/tier-fixture.ts'
 
 const uploadedBytes = ({ bucket }: TierScene) =>
   [...bucket.objects].reduce((sum, [name, bytes]) => sum + (name.endsWith('.log') ? bytes.length : 0), 0)

@@ -1,5 +1,5 @@
 /** Attacks with extreme numbers, and with larger quantities than the broker accepts. */
-import { until } from '../../../compat-tests/support/process.ts'
+
 import { ErrorCode, errorName } from '../../../src/protocol/errors.ts'
 import { AlterClientQuotas } from '../../../src/protocol/messages/alter-client-quotas.ts'
 import { CreatePartitions } from '../../../src/protocol/messages/create-partitions.ts'
@@ -13,7 +13,8 @@ import { JoinGroup } from '../../../src/protocol/messages/join-group.ts'
 import { ListOffsets } from '../../../src/protocol/messages/list-offsets.ts'
 import { Metadata } from '../../../src/protocol/messages/metadata.ts'
 import { OffsetCommit } from '../../../src/protocol/messages/offset-commit.ts'
-import type { RawClient } from '../../support/raw-client.ts'
+import type { RawClient } from '../../support/clients/raw-client.ts'
+import { until } from '../../support/harness/process.ts'
 import type { Attack } from '../attack.ts'
 import type { Target } from '../target.ts'
 

@@ -1,6 +1,5 @@
 /** Attacks with record batches whose headers are wrong, or whose records decompress to enormous sizes. */
 import { deflateRawSync, gzipSync, zstdCompressSync } from 'node:zlib'
-import { until } from '../../../compat-tests/support/process.ts'
 import { crc32c } from '../../../src/base/crc32c.ts'
 import { Compression, compress } from '../../../src/protocol/compression.ts'
 import { ErrorCode, errorName } from '../../../src/protocol/errors.ts'
@@ -12,7 +11,8 @@ import { Produce } from '../../../src/protocol/messages/produce.ts'
 import { PushTelemetry } from '../../../src/protocol/messages/push-telemetry.ts'
 import { buildBatch } from '../../../src/protocol/record.ts'
 import { ATTRIBUTES_AT, BATCH_HEADER_BYTES, BATCH_LENGTH_AT } from '../../../src/protocol/record-batch.ts'
-import type { RawClient } from '../../support/raw-client.ts'
+import type { RawClient } from '../../support/clients/raw-client.ts'
+import { until } from '../../support/harness/process.ts'
 import type { Attack } from '../attack.ts'
 import type { Target } from '../target.ts'
 

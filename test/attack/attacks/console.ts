@@ -1,5 +1,5 @@
 /** Attacks on the console, which shares its port with health and metrics. */
-import { sleep } from '../../../compat-tests/support/process.ts'
+import { sleep } from '../../support/harness/process.ts'
 import type { Attack } from '../attack.ts'
 import { PASSWORD, USER } from '../login-listeners.ts'
 import type { Target } from '../target.ts'

@@ -1,9 +1,10 @@
 /** Attacks on the ports of NBD and NFS. Meanwhile, a polite client uses a volume and a file system. */
-import { sleep } from '../../../compat-tests/support/process.ts'
+
 import { NodeNetwork } from '../../../src/base/node/node-network.ts'
 import { forEachConcurrently } from '../../../src/base/semaphore.ts'
-import { be, NbdCommand, NbdOption } from '../../support/nbd-client.ts'
-import { encodeCall, marked } from '../../support/nfs-client.ts'
+import { be, NbdCommand, NbdOption } from '../../support/clients/nbd-client.ts'
+import { encodeCall, marked } from '../../support/clients/nfs-client.ts'
+import { sleep } from '../../support/harness/process.ts'
 import type { Attack } from '../attack.ts'
 import {
   dial,

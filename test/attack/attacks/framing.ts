@@ -1,12 +1,12 @@
 /** Attacks with streams that are not Kafka frames, and with requests that only brokers may send. */
 import { connect } from 'node:net'
-import { sleep, until } from '../../../compat-tests/support/process.ts'
 import { forEachConcurrently } from '../../../src/base/semaphore.ts'
 import { handlers } from '../../../src/broker/handlers/index.ts'
 import { ErrorCode } from '../../../src/protocol/errors.ts'
 import { ApiVersions } from '../../../src/protocol/messages/api-versions.ts'
 import { Fetch } from '../../../src/protocol/messages/fetch.ts'
 import { apis } from '../../../src/protocol/messages/index.ts'
+import { sleep, until } from '../../support/harness/process.ts'
 import type { Attack } from '../attack.ts'
 import { PlausibleValues, WholeValues } from '../plausible-values.ts'
 import type { Probe, Target } from '../target.ts'

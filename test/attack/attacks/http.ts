@@ -1,6 +1,6 @@
 /** Attacks on the HTTP port for health and metrics, which has no authentication. */
 import { connect, type Socket } from 'node:net'
-import { sleep } from '../../../compat-tests/support/process.ts'
+import { sleep } from '../../support/harness/process.ts'
 import type { Attack } from '../attack.ts'
 import type { Target } from '../target.ts'
 

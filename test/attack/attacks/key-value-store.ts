@@ -3,7 +3,6 @@
  * reads a key.
  */
 import { connect } from 'node:net'
-import { sleep } from '../../../compat-tests/support/process.ts'
 import { frameMessage } from '../../../src/base/grpc/grpc-messages.ts'
 import { HeaderEncoder } from '../../../src/base/grpc/header-encoder.ts'
 import { Flag, FrameType, frameOf, numberFrame } from '../../../src/base/grpc/http2-frames.ts'
@@ -11,9 +10,10 @@ import { RpcClient, RpcError } from '../../../src/base/node/rpc-client.ts'
 import { forEachConcurrently } from '../../../src/base/semaphore.ts'
 import { PutRequest, RangeRequest, RangeResponse, TxnRequest } from '../../../src/kv/messages.ts'
 import { decodeMessage, encodeMessage, id64, int64 } from '../../../src/protocol/protobuf/protobuf-message.ts'
-import { callFrames, callHeaders, PREFACE } from '../../support/frame-client.ts'
+import { callFrames, callHeaders, PREFACE } from '../../support/clients/frame-client.ts'
+import { sleep } from '../../support/harness/process.ts'
+import { Stopwatch } from '../../support/harness/stopwatch.ts'
 import type { Attack } from '../attack.ts'
-import { Stopwatch } from '../stopwatch.ts'
 import type { Target } from '../target.ts'
 
 const PUT = '/etcdserverpb.KV/Put'

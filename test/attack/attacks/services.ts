@@ -2,7 +2,7 @@
 import { createHmac } from 'node:crypto'
 import { once } from 'node:events'
 import { connect } from 'node:http2'
-import { sleep } from '../../../compat-tests/support/process.ts'
+import { sleep } from '../../support/harness/process.ts'
 import type { Attack } from '../attack.ts'
 import { PASSWORD, USER } from '../login-listeners.ts'
 import type { Target } from '../target.ts'

@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { connect as connectWithTls, type TLSSocket } from 'node:tls'
-import { sleep } from '../../../compat-tests/support/process.ts'
+import { sleep } from '../../support/harness/process.ts'
 import type { Attack } from '../attack.ts'
 import { ca } from '../login-listeners.ts'
 import { Probe, type Target } from '../target.ts'

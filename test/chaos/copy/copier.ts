@@ -12,14 +12,15 @@
  * one. No broker can prevent that. This client does: after a request without an answer, it asks for another
  * epoch before it begins the next transaction. A client that does not may copy records twice.
  */
-import { sleep } from '../../../compat-tests/support/process.ts'
+
 import { nodeWorld } from '../../../src/base/node/node-world.ts'
 import { parseAddress } from '../../../src/client/address.ts'
 import { fetchCommitted } from '../../../src/client/group-offsets.ts'
 import { KafkaClient } from '../../../src/client/kafka-client.ts'
 import { Place, requireOffsets } from '../../../src/client/offsets.ts'
 import { type ReadBatch, Reader } from '../../../src/client/reader.ts'
-import { TransactionalClient } from '../../support/transactional-client.ts'
+import { TransactionalClient } from '../../support/clients/transactional-client.ts'
+import { sleep } from '../../support/harness/process.ts'
 
 const chunkRecords = 750
 const transactionMs = 10_000

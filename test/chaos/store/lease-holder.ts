@@ -3,9 +3,10 @@
  * leaves it to its end. Later, it asks every node to renew it once more, and waits for the answer even if the
  * node is paused. A lease that has ended must not come back.
  */
-import { sleep } from '../../../compat-tests/support/process.ts'
+
 import { procedures } from '../../../src/cli/kv/etcd-client.ts'
-import { type Draw, drawFrom } from '../../crash/draw.ts'
+import { type Draw, drawFrom } from '../../support/harness/draw.ts'
+import { sleep } from '../../support/harness/process.ts'
 import { StoreConnection } from './store-connection.ts'
 import type { LeaseLife, StoreHistory } from './store-history.ts'
 

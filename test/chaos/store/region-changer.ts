@@ -2,12 +2,13 @@
  * Splits, merges and moves the regions of the key-value store without end, as an operator would. A change
  * without an answer may still take effect, so each change begins with a fresh list of the regions.
  */
-import { sleep, until } from '../../../compat-tests/support/process.ts'
+
 import { RpcError } from '../../../src/base/node/rpc-client.ts'
 import { Status } from '../../../src/kv/errors.ts'
 import type { DecodedMessage, EncodableMessage } from '../../../src/protocol/protobuf/protobuf-message.ts'
 import { type Region, regionMessages } from '../../../src/services/etcd/grpc/loggerhead-services.ts'
-import { type Draw, drawFrom } from '../../crash/draw.ts'
+import { type Draw, drawFrom } from '../../support/harness/draw.ts'
+import { sleep, until } from '../../support/harness/process.ts'
 import { StoreConnection } from './store-connection.ts'
 
 type Messages = typeof regionMessages

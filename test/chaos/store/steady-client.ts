@@ -4,12 +4,13 @@
  *
  * A client with a session sends a write again until there is an answer. The store must carry it out once.
  */
-import { sleep } from '../../../compat-tests/support/process.ts'
+
 import type { CallHeaders } from '../../../src/base/node/rpc-client.ts'
 import { type CallOptions, type EtcdClient, procedures } from '../../../src/cli/kv/etcd-client.ts'
 import { CompareResult, CompareTarget } from '../../../src/kv/messages.ts'
-import { type Draw, drawFrom } from '../../crash/draw.ts'
-import type { Values } from '../../simulation/linearizability.ts'
+import type { Values } from '../../support/checkers/linearizability.ts'
+import { type Draw, drawFrom } from '../../support/harness/draw.ts'
+import { sleep } from '../../support/harness/process.ts'
 import type { AckTimes } from '../ack-times.ts'
 import { StoreConnection } from './store-connection.ts'
 import type { StoreHistory, StoreOperation } from './store-history.ts'

@@ -2,9 +2,10 @@
  * Watches all keys of a round. If the connection is lost, the watch continues on another node after the last
  * change that has arrived.
  */
-import { sleep, until } from '../../../compat-tests/support/process.ts'
+
 import { type EtcdClient, procedures } from '../../../src/cli/kv/etcd-client.ts'
 import { EventType } from '../../../src/kv/messages.ts'
+import { sleep, until } from '../../support/harness/process.ts'
 import { StoreConnection } from './store-connection.ts'
 import type { StoreHistory, Watched } from './store-history.ts'
 

@@ -5,7 +5,7 @@
  * The changes that the watchers have heard of are the reference. They must agree with each other, and with
  * every answer. A write without an answer may be among them or not, but never twice.
  */
-import { findMisfit, type Operation } from '../../simulation/linearizability.ts'
+import { findMisfit, type Operation } from '../../support/checkers/linearizability.ts'
 import { leased } from './lease-holder.ts'
 import type { Change, StoreHistory, Watched } from './store-history.ts'
 

@@ -6,7 +6,7 @@
  * group is used for a short time, so that its history can be checked by trying all orders. All times are in
  * milliseconds, on one monotonic clock.
  */
-import type { Operation, Values } from '../../simulation/linearizability.ts'
+import type { Operation, Values } from '../../support/checkers/linearizability.ts'
 
 /** A linearizable read or a write. */
 export interface StoreOperation extends Operation {

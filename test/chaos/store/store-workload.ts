@@ -3,11 +3,12 @@
  * everything, leases, and a compaction now and then. With regions, there are also transfers between
  * accounts, and the regions split, merge and move where the clients work.
  */
-import { sleep, until } from '../../../compat-tests/support/process.ts'
+
 import { RpcError } from '../../../src/base/node/rpc-client.ts'
 import { procedures } from '../../../src/cli/kv/etcd-client.ts'
 import { Status } from '../../../src/kv/errors.ts'
-import type { Draw } from '../../crash/draw.ts'
+import type { Draw } from '../../support/harness/draw.ts'
+import { sleep, until } from '../../support/harness/process.ts'
 import { AckTimes } from '../ack-times.ts'
 import { LeaseHolder, leased } from './lease-holder.ts'
 import { RegionChanger } from './region-changer.ts'

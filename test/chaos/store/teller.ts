@@ -3,10 +3,11 @@
  * different regions. The teller notes the sum of all accounts whenever it reads them. An account without a
  * key has nothing, and debts are allowed, so that sum must always be 0.
  */
-import { sleep } from '../../../compat-tests/support/process.ts'
+
 import { procedures } from '../../../src/cli/kv/etcd-client.ts'
 import { CompareResult, CompareTarget } from '../../../src/kv/messages.ts'
-import { type Draw, drawFrom } from '../../crash/draw.ts'
+import { type Draw, drawFrom } from '../../support/harness/draw.ts'
+import { sleep } from '../../support/harness/process.ts'
 import { StoreConnection } from './store-connection.ts'
 import type { StoreHistory } from './store-history.ts'
 

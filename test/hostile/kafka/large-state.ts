@@ -1,9 +1,10 @@
 /** Fills a broker with the state that plausible requests name. Throws if the broker refuses any of it. */
-import { until } from '../../../compat-tests/support/process.ts'
+
 import { handlers } from '../../../src/broker/handlers/index.ts'
 import { errorName, isRetriable } from '../../../src/protocol/errors.ts'
 import { buildBatch } from '../../../src/protocol/record.ts'
-import type { RawClient } from '../../support/raw-client.ts'
+import type { RawClient } from '../../support/clients/raw-client.ts'
+import { until } from '../../support/harness/process.ts'
 import { plausibleRequest } from './plausible-request.ts'
 
 /**

@@ -4,7 +4,6 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { freePort } from '../../../compat-tests/support/process.ts'
 import { handlers } from '../../../src/broker/handlers/index.ts'
 import { encodeRequest } from '../../../src/protocol/header.ts'
 import { CreateAcls } from '../../../src/protocol/messages/create-acls.ts'
@@ -12,9 +11,10 @@ import { SaslAuthenticate } from '../../../src/protocol/messages/sasl-authentica
 import { SaslHandshake } from '../../../src/protocol/messages/sasl-handshake.ts'
 import { SyncGroup } from '../../../src/protocol/messages/sync-group.ts'
 import { CLUSTER_NAME, Operation, ResourceType } from '../../../src/security/acl.ts'
-import { certificateText } from '../../support/certificates.ts'
-import { RawClient } from '../../support/raw-client.ts'
-import { unsignedJwt } from '../../support/users.ts'
+import { RawClient } from '../../support/clients/raw-client.ts'
+import { unsignedJwt } from '../../support/fakes/users.ts'
+import { certificateText } from '../../support/fixtures/certificates.ts'
+import { freePort } from '../../support/harness/process.ts'
 import type { HostileRequest, HostileSuite } from '../suite.ts'
 import { ConnectionPool } from './connection-pool.ts'
 import { createLargeState } from './large-state.ts'

@@ -9,7 +9,7 @@ import {
   Option,
   uint,
 } from '../../../src/services/volumes/nbd/protocol.ts'
-import { encodeCall, marked, type ProcedureName } from '../../support/nfs-client.ts'
+import { encodeCall, marked, type ProcedureName } from '../../support/clients/nfs-client.ts'
 import { type Series, series } from './series.ts'
 import { mapFields, shapeOfExample, variantsOf } from './shapes.ts'
 import { LARGE, type Target } from './state.ts'

@@ -1,8 +1,8 @@
 /** Fills the services with large state. The largest resource of each kind has the same name. */
 import { NodeNetwork } from '../../../src/base/node/node-network.ts'
 import { forEachConcurrently } from '../../../src/base/semaphore.ts'
-import { NbdClient } from '../../support/nbd-client.ts'
-import { NfsClient } from '../../support/nfs-client.ts'
+import { NbdClient } from '../../support/clients/nbd-client.ts'
+import { NfsClient } from '../../support/clients/nfs-client.ts'
 
 export const LARGE = 'large'
 export const PROXY_TYPE = 'application/vnd.kafka.json.v2+json'

@@ -5,7 +5,7 @@
  */
 import type { Random } from '../../../src/base/random.ts'
 import { checkTxn } from '../../../src/kv/mvcc/check.ts'
-import { storeLimits } from '../../support/store-limits.ts'
+import { storeLimits } from '../../support/fakes/store-limits.ts'
 import {
   ALL_KEYS,
   type Condition,

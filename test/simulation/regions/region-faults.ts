@@ -7,8 +7,8 @@
 import { pause } from '../../../src/base/clock.ts'
 import type { Random } from '../../../src/base/random.ts'
 import { identityOf } from '../../../src/cluster/partitions/partitions.ts'
+import type { Simulation } from '../../support/harness/simulation/simulation.ts'
 import { type ClusterNode, type ClusterNodes, DIRECTORIES } from '../cluster-nodes.ts'
-import type { Simulation } from '../simulation.ts'
 
 const BREAKDOWNS = [
   'kill',

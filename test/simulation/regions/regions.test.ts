@@ -5,9 +5,9 @@
  * @module-tag system
  */
 import { beforeAll, describe, expect, test } from 'vitest'
-import { byEffort } from '../../support/effort.ts'
-import { seedsOf } from '../../support/seeds.ts'
-import { type Call, findViolation, type StoreHistory } from './judge.ts'
+import { byEffort } from '../../support/harness/effort.ts'
+import { seedsOf } from '../../support/harness/seeds.ts'
+import { type Call, findViolation, type StoreHistory } from './checker.ts'
 import { playRegions } from './region-run.ts'
 
 /** This run has compactions, and watches with many deliveries. */

@@ -14,8 +14,8 @@ import type { BatchRecord } from '../../../src/protocol/record.ts'
 import { Archive, ArchiveCache } from '../../../src/tiering/format/archive.ts'
 import type { Manifest } from '../../../src/tiering/format/manifest.ts'
 import * as names from '../../../src/tiering/format/names.ts'
-import { ManualClock } from '../../support/manual-clock.ts'
-import { MemoryObjectStore, type StoreCall } from '../../support/memory-object-store.ts'
+import { ManualClock } from '../../support/fakes/manual-clock.ts'
+import { MemoryObjectStore, type StoreCall } from '../../support/fakes/memory-object-store.ts'
 import type { Witness, Witnessed } from './witness.ts'
 
 const prefixOf = ({ topic, topicId, index }: Witnessed) => `${names.topicPrefix(topic, topicId)}${index}/`

@@ -15,7 +15,7 @@ import { ErrorCode } from '../../../src/protocol/errors.ts'
 import { Fetch } from '../../../src/protocol/messages/fetch.ts'
 import { ListOffsets } from '../../../src/protocol/messages/list-offsets.ts'
 import type { BatchRecord } from '../../../src/protocol/record.ts'
-import type { Stage } from '../../workloads/stage.ts'
+import type { Stage } from '../../workloads/environment.ts'
 import type { Reading } from './committed-log.ts'
 import type { Witness, Witnessed } from './witness.ts'
 

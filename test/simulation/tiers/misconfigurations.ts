@@ -3,9 +3,9 @@
  * rest of its cluster, or a wall clock that has jumped. Neither may delete anything.
  */
 import type { Random } from '../../../src/base/random.ts'
+import type { Simulation } from '../../support/harness/simulation/simulation.ts'
 import type { ClusterNodes, Settings } from '../cluster-nodes.ts'
 import { describeFault, type Fault, MISCONFIGURATIONS, planFault } from '../fault-plan.ts'
-import type { Simulation } from '../simulation.ts'
 import { DAY_MS, skipsTime } from './store-faults.ts'
 
 const RETENTION_MS = 365 * DAY_MS

@@ -5,7 +5,9 @@
  * the time, as if all machines had been suspended. Every timer of a broker is due afterwards.
  */
 import type { Random } from '../../../src/base/random.ts'
-import type { StoreCall, StoreFault } from '../../support/memory-object-store.ts'
+import type { StoreCall, StoreFault } from '../../support/fakes/memory-object-store.ts'
+import type { Simulation } from '../../support/harness/simulation/simulation.ts'
+import { VirtualClock } from '../../support/harness/simulation/virtual-clock.ts'
 import { type ClusterNodes, nameOf } from '../cluster-nodes.ts'
 import {
   describeFault,
@@ -15,8 +17,6 @@ import {
   STORE_FAULTS,
   type StoreFaultKind,
 } from '../fault-plan.ts'
-import type { Simulation } from '../simulation.ts'
-import { VirtualClock } from '../virtual-clock.ts'
 
 export const HOUR_MS = 3_600_000
 export const DAY_MS = 24 * HOUR_MS

@@ -9,6 +9,7 @@
  *                    ─► all disks are lost, and an earlier moment is restored while clients connect
  */
 import { pause, type Timer } from '../../../src/base/clock.ts'
+import { Simulation } from '../../support/harness/simulation/simulation.ts'
 import { WORKER_SETTINGS } from '../../workloads/workers/workload.ts'
 import { ClusterClients } from '../cluster-clients.ts'
 import { type Breakdown, ClusterNodes, nameOf } from '../cluster-nodes.ts'
@@ -17,7 +18,6 @@ import { FAULTS_MS, type Fault, FOUNDERS, isMemberChange } from '../fault-plan.t
 import { MemberChanges } from '../member-changes.ts'
 import { ReplicaWatch } from '../replica-watch.ts'
 import { findUnready } from '../rollout.ts'
-import { Simulation } from '../simulation.ts'
 import { BucketWatch } from './bucket-watch.ts'
 import {
   AGREED_SETTINGS,

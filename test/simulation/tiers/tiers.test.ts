@@ -5,8 +5,8 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { casesByEffort } from '../../support/effort.ts'
-import { seedsOf } from '../../support/seeds.ts'
+import { casesByEffort } from '../../support/harness/effort.ts'
+import { seedsOf } from '../../support/harness/seeds.ts'
 import { findFailure } from '../failure.ts'
 import { TierRun } from './tier-run.ts'
 

@@ -5,7 +5,7 @@
  *     start ─► run, with faults ─► check ─► clear
  */
 import { pause } from '../../../src/base/clock.ts'
-import { type BlobKind, type BlobStage, type RestoreCheck, rest } from '../stage.ts'
+import { type BlobKind, type BlobStage, type RestoreCheck, rest } from '../environment.ts'
 
 export const NO_ANSWER = 'no answer'
 

@@ -9,8 +9,8 @@ import {
   NfsError,
   type ProcedureName,
   type ResultOf,
-} from '../../support/nfs-client.ts'
-import type { RestoreCheck } from '../stage.ts'
+} from '../../support/clients/nfs-client.ts'
+import type { RestoreCheck } from '../environment.ts'
 import { BlobClients } from './blob-clients.ts'
 
 const MACHINES = 3

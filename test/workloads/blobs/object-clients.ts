@@ -3,9 +3,14 @@
  * so garbage is collected all the time. docs/internals/testing.md has the rules.
  */
 import { hash } from 'node:crypto'
-import { findMisfit, type Operation, type Timed, type Values } from '../../simulation/linearizability.ts'
-import { PortClient, type SentHeaders } from '../../support/port-client.ts'
-import type { RestoreCheck } from '../stage.ts'
+import {
+  findMisfit,
+  type Operation,
+  type Timed,
+  type Values,
+} from '../../support/checkers/linearizability.ts'
+import { PortClient, type SentHeaders } from '../../support/clients/port-client.ts'
+import type { RestoreCheck } from '../environment.ts'
 import { createTopic, readAll } from '../topics.ts'
 import { BlobClients } from './blob-clients.ts'
 

@@ -3,9 +3,9 @@
  * docs/internals/testing.md has the rules.
  */
 import { BLOCK_BYTES } from '../../../src/services/volumes/state/header.ts'
-import { findMisfitIn } from '../../simulation/linearizability.ts'
-import { NbdClient } from '../../support/nbd-client.ts'
-import type { BlobStage, RestoreCheck } from '../stage.ts'
+import { findMisfitIn } from '../../support/checkers/linearizability.ts'
+import { NbdClient } from '../../support/clients/nbd-client.ts'
+import type { BlobStage, RestoreCheck } from '../environment.ts'
 import { BlobClients, NO_ANSWER } from './blob-clients.ts'
 
 /** A value fills half a block, so that some writes need a merge. The value 0 means zeros. */

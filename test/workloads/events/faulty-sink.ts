@@ -4,8 +4,8 @@
  */
 import { createHmac } from 'node:crypto'
 import { pause } from '../../../src/base/clock.ts'
-import { MemorySink, type ReceivedRequest, type SinkAction } from '../../support/memory-sink.ts'
-import type { EventStage } from '../stage.ts'
+import { MemorySink, type ReceivedRequest, type SinkAction } from '../../support/fakes/memory-sink.ts'
+import type { EventStage } from '../environment.ts'
 import type { Delivery } from './history.ts'
 
 const FAULTS: readonly SinkAction[] = [

@@ -1,8 +1,8 @@
 /** Sends the requests of the workload, each to any broker and on a connection of its own. */
 import { withinTime } from '../../../src/base/clock.ts'
-import { PortClient, type SentHeaders } from '../../support/port-client.ts'
+import { PortClient, type SentHeaders } from '../../support/clients/port-client.ts'
 import type { Actors } from '../actors.ts'
-import type { EventStage } from '../stage.ts'
+import type { EventStage } from '../environment.ts'
 
 /** A client outlasts an election, and gives up on a node that stays paused. */
 const TIMEOUT_MS = 2_500

@@ -8,7 +8,7 @@
  * changes keys, and a mirror copies some of them.
  */
 import { Actors } from '../actors.ts'
-import type { EventStage } from '../stage.ts'
+import type { EventStage } from '../environment.ts'
 import { createTopic, readAll } from '../topics.ts'
 import { checkEvents } from './checker.ts'
 import { FaultySink } from './faulty-sink.ts'

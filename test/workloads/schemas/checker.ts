@@ -9,7 +9,7 @@
  * - A broker repeats a registration whose answer it has lost. If somebody deletes the schema in between, it
  *   is registered twice.
  */
-import { findMisfitIn, type Model } from '../../simulation/linearizability.ts'
+import { findMisfitIn, type Model } from '../../support/checkers/linearizability.ts'
 import type { Call, SchemaHistory, Send } from './history.ts'
 import { apply, type Subject } from './model.ts'
 

@@ -1,5 +1,5 @@
 /** Turns the requests of a history into calls of Confluent's REST API, and notes them with their answers. */
-import type { RegistryStage } from '../stage.ts'
+import type { RegistryStage } from '../environment.ts'
 import type { Answer, Call, Request, SchemaHistory, Version } from './history.ts'
 
 type ApiRequest = Exclude<Request, { kind: 'put' }>

@@ -13,7 +13,7 @@ import { Metadata } from '../../../src/protocol/messages/metadata.ts'
 import { ShareAcknowledge } from '../../../src/protocol/messages/share-acknowledge.ts'
 import { ShareFetch } from '../../../src/protocol/messages/share-fetch.ts'
 import type { DecodedResponseOf } from '../../../src/protocol/schema.ts'
-import type { Stage } from '../stage.ts'
+import type { Stage } from '../environment.ts'
 import type { Delivery, WorkerHistory } from './history.ts'
 
 export const LOCK_MS = 1_000

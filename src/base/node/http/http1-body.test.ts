@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { PassThrough } from 'node:stream'
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../../test/support/manual-clock.ts'
+import { ManualClock } from '../../../../test/support/fakes/manual-clock.ts'
 import { nextTurn } from '../../clock.ts'
 import { Semaphore } from '../../semaphore.ts'
 import { Http1Body } from './http1-body.ts'

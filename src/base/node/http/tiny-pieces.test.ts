@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net'
 import { PassThrough } from 'node:stream'
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../../test/support/manual-clock.ts'
+import { ManualClock } from '../../../../test/support/fakes/manual-clock.ts'
 import { TinyPieces } from './tiny-pieces.ts'
 
 test.each([5, 50])('a new connection waits for one of %i bodies, not for all', async bodies => {

@@ -1,6 +1,6 @@
 /**
  * Tests the S3 client against scripted servers, for what a real store does not do on demand.
- * test/seaweed.test.ts has the tests with a real store.
+ * test/integration/seaweed.test.ts has the tests with a real store.
  *
  * @module-tag system
  */
@@ -14,9 +14,9 @@ import type { AddressInfo } from 'node:net'
 import { buffer } from 'node:stream/consumers'
 import { promisify } from 'node:util'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { certificatePath, certificateText } from '../../../../test/support/certificates.ts'
-import { temporaryFolder } from '../../../../test/support/live-broker.ts'
-import { ManualClock } from '../../../../test/support/manual-clock.ts'
+import { ManualClock } from '../../../../test/support/fakes/manual-clock.ts'
+import { certificatePath, certificateText } from '../../../../test/support/fixtures/certificates.ts'
+import { temporaryFolder } from '../../../../test/support/fixtures/live-broker.ts'
 import type { BucketOptions } from '../../objects/bucket.ts'
 import { S3ObjectStore } from './s3-object-store.ts'
 

@@ -1,7 +1,7 @@
 import { rmSync } from 'node:fs'
 import { afterEach, expect, test } from 'vitest'
-import { runCommand } from '../../../../test/support/command-line.ts'
-import { startLiveBroker, temporaryFolder } from '../../../../test/support/live-broker.ts'
+import { runCommand } from '../../../../test/support/clients/command-line.ts'
+import { startLiveBroker, temporaryFolder } from '../../../../test/support/fixtures/live-broker.ts'
 import { type ClusterOptions, createCluster, type EmbeddedCluster } from '../../../index.ts'
 
 const open: EmbeddedCluster[] = []

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { runCommand } from '../../../../test/support/command-line.ts'
+import { runCommand } from '../../../../test/support/clients/command-line.ts'
 import { createCluster } from '../../../index.ts'
 
 test('cluster members shows a stopped broker as the asked one sees it', { tags: 'system' }, async () => {

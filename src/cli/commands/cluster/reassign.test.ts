@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs'
 import { expect, onTestFinished, test } from 'vitest'
-import { runCommand } from '../../../../test/support/command-line.ts'
-import { startLiveBroker, temporaryFolder } from '../../../../test/support/live-broker.ts'
+import { runCommand } from '../../../../test/support/clients/command-line.ts'
+import { startLiveBroker, temporaryFolder } from '../../../../test/support/fixtures/live-broker.ts'
 import { type ClusterOptions, createCluster } from '../../../index.ts'
 
 function commandsFor(brokers: string) {

@@ -1,8 +1,8 @@
 import { execFileSync } from 'node:child_process'
 import { existsSync, rmSync } from 'node:fs'
 import { afterEach, expect, test } from 'vitest'
-import { runCommand } from '../../../../test/support/command-line.ts'
-import { temporaryFolder } from '../../../../test/support/live-broker.ts'
+import { runCommand } from '../../../../test/support/clients/command-line.ts'
+import { temporaryFolder } from '../../../../test/support/fixtures/live-broker.ts'
 import { type ClusterOptions, createBroker, createCluster, type EmbeddedCluster } from '../../../index.ts'
 
 const open: EmbeddedCluster[] = []

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest'
-import { runCommand } from '../../../../test/support/command-line.ts'
+import { runCommand } from '../../../../test/support/clients/command-line.ts'
 import { NEXT_BUILD, NEXT_LEVEL } from '../../../../test/support/other-builds.ts'
 import { silentLogger } from '../../../base/logger.ts'
 import { MemoryDisk } from '../../../base/memory/memory-disk.ts'

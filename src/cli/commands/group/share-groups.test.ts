@@ -2,8 +2,8 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { runCommand } from '../../../../test/support/command-line.ts'
-import { startLiveBroker } from '../../../../test/support/live-broker.ts'
+import { runCommand } from '../../../../test/support/clients/command-line.ts'
+import { startLiveBroker } from '../../../../test/support/fixtures/live-broker.ts'
 import { SeededRandom } from '../../../base/random.ts'
 
 /** Starts a broker whose topic `mails` has three records. The group `mailer` has a dead-letter topic. */

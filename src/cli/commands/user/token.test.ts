@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { runCommand } from '../../../../test/support/command-line.ts'
-import { startLiveBroker } from '../../../../test/support/live-broker.ts'
+import { runCommand } from '../../../../test/support/clients/command-line.ts'
+import { startLiveBroker } from '../../../../test/support/fixtures/live-broker.ts'
 
 const HOUR_MS = 3_600_000
 

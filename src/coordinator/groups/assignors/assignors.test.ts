@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { byEffort } from '../../../../test/support/effort.ts'
-import { forEachSeed } from '../../../../test/support/seeds.ts'
+import { byEffort } from '../../../../test/support/harness/effort.ts'
+import { forEachSeed } from '../../../../test/support/harness/seeds.ts'
 import { type Random, SeededRandom } from '../../../base/random.ts'
 import { listsOf, NO_ITEMS, type Target } from '../heartbeat/assignment.ts'
 import type { Steps } from '../heartbeat/pace.ts'

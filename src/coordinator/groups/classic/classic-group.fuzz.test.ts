@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { byEffort } from '../../../../test/support/effort.ts'
-import { GroupWorld } from '../../../../test/support/group-world.ts'
-import { forEachSeed, isRepetition } from '../../../../test/support/seeds.ts'
+import { GroupWorld } from '../../../../test/support/fixtures/group-world.ts'
+import { byEffort } from '../../../../test/support/harness/effort.ts'
+import { forEachSeed, isRepetition } from '../../../../test/support/harness/seeds.ts'
 
 const RUNS = byEffort({ quick: 30, ci: 300, long: 10_000 })
 

@@ -1,6 +1,6 @@
 import { describe } from 'vitest'
-import { GroupScript } from '../../../../test/support/group-script.ts'
-import { describeTranscripts } from '../../../../test/support/transcript.ts'
+import { GroupScript } from '../../../../test/support/harness/group-script.ts'
+import { describeTranscripts } from '../../../../test/support/harness/transcript.ts'
 
 describe('a classic group', () => {
   describeTranscripts(new URL('./testdata/', import.meta.url), () => {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { subscription } from '../../../../test/support/group-script.ts'
+import { subscription } from '../../../../test/support/harness/group-script.ts'
 import { subscribedTopics } from './subscription.ts'
 
 test('returns the topics of all members, whatever later versions add', () => {

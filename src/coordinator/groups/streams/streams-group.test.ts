@@ -1,6 +1,6 @@
 import { describe } from 'vitest'
-import { CoordinatorScript } from '../../../../test/support/coordinator-script.ts'
-import { describeTranscripts } from '../../../../test/support/transcript.ts'
+import { CoordinatorScript } from '../../../../test/support/harness/coordinator-script.ts'
+import { describeTranscripts } from '../../../../test/support/harness/transcript.ts'
 
 describe('a streams group', () => {
   describeTranscripts(new URL('./testdata/', import.meta.url), () => {

@@ -3,10 +3,10 @@
  */
 
 import { expect, test } from 'vitest'
-import { type BusClient, BusScene } from '../../../../test/support/bus-scene.ts'
-import { basicLogin } from '../../../../test/support/console-users.ts'
-import { hitsOf } from '../../../../test/support/limit-hits.ts'
-import { storedRecords } from '../../../../test/support/stored-records.ts'
+import { hitsOf } from '../../../../test/support/checkers/limit-hits.ts'
+import { storedRecords } from '../../../../test/support/clients/stored-records.ts'
+import { type BusClient, BusScene } from '../../../../test/support/fixtures/bus-fixture.ts'
+import { basicLogin } from '../../../../test/support/fixtures/console-users.ts'
 import { alterConfigs } from '../../../client/admin/configs.ts'
 import { electLeaders } from '../../../client/admin/elections.ts'
 import { setPassword } from '../../../client/admin/users.ts'

@@ -2,8 +2,8 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { type BusClient, BusScene } from '../../../../test/support/bus-scene.ts'
-import { hitsOf } from '../../../../test/support/limit-hits.ts'
+import { hitsOf } from '../../../../test/support/checkers/limit-hits.ts'
+import { type BusClient, BusScene } from '../../../../test/support/fixtures/bus-fixture.ts'
 import { deleteTopics } from '../../../client/topics.ts'
 
 const QUEUE = 'POST /events/v1/queues/mailer'

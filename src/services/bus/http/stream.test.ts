@@ -2,11 +2,15 @@
  * @module-tag system
  */
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import { BusClient, BusScene } from '../../../../test/support/bus-scene.ts'
-import { aclOf } from '../../../../test/support/console-users.ts'
-import { openStream } from '../../../../test/support/event-stream.ts'
-import { hitsOf } from '../../../../test/support/limit-hits.ts'
-import { createTransactionTopics, PLACE, startProducer } from '../../../../test/support/transaction-scenes.ts'
+import { hitsOf } from '../../../../test/support/checkers/limit-hits.ts'
+import { openStream } from '../../../../test/support/clients/event-stream.ts'
+import { BusClient, BusScene } from '../../../../test/support/fixtures/bus-fixture.ts'
+import { aclOf } from '../../../../test/support/fixtures/console-users.ts'
+import {
+  createTransactionTopics,
+  PLACE,
+  startProducer,
+} from '../../../../test/support/fixtures/transaction-steps.ts'
 import { deleteAcls } from '../../../client/admin/acls.ts'
 import { alterQuotas } from '../../../client/admin/quotas.ts'
 import { deleteUser } from '../../../client/admin/users.ts'

@@ -2,10 +2,10 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { type BusClient, BusScene } from '../../../../test/support/bus-scene.ts'
-import type { SceneOptions } from '../../../../test/support/console-scene.ts'
-import { basicLogin } from '../../../../test/support/console-users.ts'
-import { hitsOf } from '../../../../test/support/limit-hits.ts'
+import { hitsOf } from '../../../../test/support/checkers/limit-hits.ts'
+import { type BusClient, BusScene } from '../../../../test/support/fixtures/bus-fixture.ts'
+import type { SceneOptions } from '../../../../test/support/fixtures/console-fixture.ts'
+import { basicLogin } from '../../../../test/support/fixtures/console-users.ts'
 import { silentLogger } from '../../../base/logger.ts'
 import { alterConfigs } from '../../../client/admin/configs.ts'
 import { Place, requireOffsets } from '../../../client/offsets.ts'

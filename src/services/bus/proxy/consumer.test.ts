@@ -1,8 +1,8 @@
 /** @module-tag system */
 import { expect, test } from 'vitest'
-import { type BusClient, BusScene } from '../../../../test/support/bus-scene.ts'
-import { aclOf } from '../../../../test/support/console-users.ts'
-import { hitsOf } from '../../../../test/support/limit-hits.ts'
+import { hitsOf } from '../../../../test/support/checkers/limit-hits.ts'
+import { type BusClient, BusScene } from '../../../../test/support/fixtures/bus-fixture.ts'
+import { aclOf } from '../../../../test/support/fixtures/console-users.ts'
 import { createAcls } from '../../../client/admin/acls.ts'
 import { fetchCommitted } from '../../../client/group-offsets.ts'
 import { deleteTopics, growTopics, trimPartitions } from '../../../client/topics.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { BUS_PORT, type BusClient, BusScene } from '../../../../test/support/bus-scene.ts'
+import { BUS_PORT, type BusClient, BusScene } from '../../../../test/support/fixtures/bus-fixture.ts'
 
 const typeOf = (format: string) => `application/vnd.kafka.${format}.v2+json`
 

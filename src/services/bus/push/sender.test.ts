@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { MemorySink, SINK_IP } from '../../../../test/support/memory-sink.ts'
-import { SimulatedCluster } from '../../../../test/support/simulated-cluster.ts'
+import { MemorySink, SINK_IP } from '../../../../test/support/fakes/memory-sink.ts'
+import { SimulatedCluster } from '../../../../test/support/fixtures/simulated-cluster.ts'
 import { etcd } from '../../etcd/definition.ts'
 import { WEBHOOK_HEADER } from '../../port.ts'
 import { open } from '../bus.ts'

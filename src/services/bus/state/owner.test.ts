@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest'
-import { BILLING, PushScene } from '../../../../test/support/push-scene.ts'
+import { BILLING, PushScene } from '../../../../test/support/fixtures/push-fixture.ts'
 import { buildBatch } from '../../../protocol/record.ts'
 import { Store } from './store.ts'
 

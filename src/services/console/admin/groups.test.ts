@@ -2,8 +2,8 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { ConsoleScene } from '../../../../test/support/console-scene.ts'
-import { ConsumerMember, StreamsMember } from '../../../../test/support/heartbeat-member.ts'
+import { ConsumerMember, StreamsMember } from '../../../../test/support/clients/heartbeat-member.ts'
+import { ConsoleScene } from '../../../../test/support/fixtures/console-fixture.ts'
 import { GroupMember } from '../../../client/group-member.ts'
 import { commitOffsets, fetchCommitted } from '../../../client/group-offsets.ts'
 import { alterShareOffsets, fetchShareOffsets } from '../../../client/share/share-offsets.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ConsoleScene } from '../../../../test/support/console-scene.ts'
+import { ConsoleScene } from '../../../../test/support/fixtures/console-fixture.ts'
 
 const namesOf = ({ rows }: { rows: { name: string }[] }) => rows.map(({ name }) => name)
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ConsoleScene } from '../../../../test/support/console-scene.ts'
+import { ConsoleScene } from '../../../../test/support/fixtures/console-fixture.ts'
 
 const settings = { 'loggerhead.dev': true }
 const REFUSE = { api: 'Produce', effect: { kind: 'error', error: 'INVALID_RECORD' } } as const

@@ -1,5 +1,9 @@
 import { expect, test } from 'vitest'
-import { type Caller, ConsoleScene, type SceneOptions } from '../../../../test/support/console-scene.ts'
+import {
+  type Caller,
+  ConsoleScene,
+  type SceneOptions,
+} from '../../../../test/support/fixtures/console-fixture.ts'
 import { PermissionKind } from '../../../kv/access/key-rights.ts'
 import { spanOf } from '../../../kv/mvcc/keys.ts'
 import { formatKey, parseKey } from './texts.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ConsoleScene } from '../../../../test/support/console-scene.ts'
+import { ConsoleScene } from '../../../../test/support/fixtures/console-fixture.ts'
 import { ListOffsets } from '../../../protocol/messages/list-offsets.ts'
 
 test('a connection shows its last errors with their topics, also after it has closed', () =>

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ConsoleScene } from '../../../../test/support/console-scene.ts'
+import { ConsoleScene } from '../../../../test/support/fixtures/console-fixture.ts'
 import { alterConfigs } from '../../../client/admin/configs.ts'
 import { errorOf } from '../../../client/error-response.ts'
 import { DRAINED_BROKERS } from '../../../cluster/metadata/metadata.ts'

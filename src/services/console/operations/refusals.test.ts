@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ConsoleScene } from '../../../../test/support/console-scene.ts'
+import { ConsoleScene } from '../../../../test/support/fixtures/console-fixture.ts'
 import { Metadata } from '../../../protocol/messages/metadata.ts'
 
 const users = { ann: ['READ TOPIC pay*'], bob: [], auditor: ['DESCRIBE CLUSTER'] } as const

@@ -2,8 +2,12 @@
  * @module-tag system
  */
 import { describe, expect, test } from 'vitest'
-import { type Caller, ConsoleScene } from '../../../../test/support/console-scene.ts'
-import { createTransactionTopics, PLACE, startProducer } from '../../../../test/support/transaction-scenes.ts'
+import { type Caller, ConsoleScene } from '../../../../test/support/fixtures/console-fixture.ts'
+import {
+  createTransactionTopics,
+  PLACE,
+  startProducer,
+} from '../../../../test/support/fixtures/transaction-steps.ts'
 import { commitOffsets } from '../../../client/group-offsets.ts'
 import { type OutgoingRecord, Producer } from '../../../client/producer.ts'
 import { loadCel } from '../../../client/records/scan.ts'

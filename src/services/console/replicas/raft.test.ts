@@ -2,7 +2,7 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { ConsoleScene } from '../../../../test/support/console-scene.ts'
+import { ConsoleScene } from '../../../../test/support/fixtures/console-fixture.ts'
 
 const ORDERS = { topic: 'orders', partition: 0 }
 const METADATA = { topic: '__cluster_metadata', partition: 0 }

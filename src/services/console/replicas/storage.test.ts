@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { ConsoleScene } from '../../../../test/support/console-scene.ts'
-import { readPrometheusText } from '../../../../test/support/prometheus-text.ts'
-import { TIERING, TierScene } from '../../../../test/support/tier-scene.ts'
+import { readPrometheusText } from '../../../../test/support/checkers/prometheus-text.ts'
+import { ConsoleScene } from '../../../../test/support/fixtures/console-fixture.ts'
+import { TIERING, TierScene } from '../../../../test/support/fixtures/tier-fixture.ts'
 import { Producer } from '../../../client/producer.ts'
 import { CreateTopics } from '../../../protocol/messages/create-topics.ts'
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { ConsoleScene } from '../../../../test/support/console-scene.ts'
-import { ConsumerMember } from '../../../../test/support/heartbeat-member.ts'
+import { ConsumerMember } from '../../../../test/support/clients/heartbeat-member.ts'
+import { ConsoleScene } from '../../../../test/support/fixtures/console-fixture.ts'
 import { GroupMember } from '../../../client/group-member.ts'
 
 const settings = { 'group.initial.rebalance.delay.ms': 0, 'offsets.topic.num.partitions': 1 }

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { type Caller, ConsoleScene } from '../../../../test/support/console-scene.ts'
-import { TransactionalClient } from '../../../../test/support/transactional-client.ts'
+import { TransactionalClient } from '../../../../test/support/clients/transactional-client.ts'
+import { type Caller, ConsoleScene } from '../../../../test/support/fixtures/console-fixture.ts'
 import { commitOffsets } from '../../../client/group-offsets.ts'
 import { Producer } from '../../../client/producer.ts'
 import { alterShareOffsets } from '../../../client/share/share-offsets.ts'

@@ -1,6 +1,6 @@
 import { describe, expect, test, vi } from 'vitest'
-import { openMemoryRegion, storeOf } from '../../../../test/support/memory-region.ts'
-import { MemoryAccounts } from '../../../../test/support/store-accounts.ts'
+import { openMemoryRegion, storeOf } from '../../../../test/support/fakes/memory-region.ts'
+import { MemoryAccounts } from '../../../../test/support/fakes/store-accounts.ts'
 import { SeededRandom } from '../../../base/random.ts'
 import { KvAuthorizer } from '../../../kv/access/kv-authorizer.ts'
 import { KvError, Status } from '../../../kv/errors.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../../test/support/manual-clock.ts'
-import { MemoryAccounts } from '../../../../test/support/store-accounts.ts'
+import { ManualClock } from '../../../../test/support/fakes/manual-clock.ts'
+import { MemoryAccounts } from '../../../../test/support/fakes/store-accounts.ts'
 import { KvAuthorizer } from '../../../kv/access/kv-authorizer.ts'
 import { readingOf, sessionOf } from './call-options.ts'
 

@@ -1,6 +1,6 @@
 /** Tests etcd's changes of members in virtual time. `compat-tests/etcd` does it with etcdctl. */
 import { expect, test } from 'vitest'
-import { SimulatedCluster } from '../../../../test/support/simulated-cluster.ts'
+import { SimulatedCluster } from '../../../../test/support/fixtures/simulated-cluster.ts'
 import { addedNodeIdOf } from '../../../kv/member-id.ts'
 
 test('a member whose URL is corrected before its first start is listed only once, and votes', () =>

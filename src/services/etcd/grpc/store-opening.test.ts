@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { SimulatedCluster } from '../../../../test/support/simulated-cluster.ts'
-import { post } from '../../../../test/support/store-calls.ts'
+import { post } from '../../../../test/support/clients/store-calls.ts'
+import { SimulatedCluster } from '../../../../test/support/fixtures/simulated-cluster.ts'
 import { PutRequest, PutResponse } from '../../../kv/messages.ts'
 import { decodeMessage, encodeMessage, int64 } from '../../../protocol/protobuf/protobuf-message.ts'
 import { StatusResponse } from './maintenance-service.ts'

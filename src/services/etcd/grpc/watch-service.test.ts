@@ -2,8 +2,8 @@
  * @module-tag system
  */
 import { describe, expect, test, vi } from 'vitest'
-import { openMemoryRegion, storeOf } from '../../../../test/support/memory-region.ts'
-import { MemoryAccounts } from '../../../../test/support/store-accounts.ts'
+import { openMemoryRegion, storeOf } from '../../../../test/support/fakes/memory-region.ts'
+import { MemoryAccounts } from '../../../../test/support/fakes/store-accounts.ts'
 import { bytesOf, type RpcMessage } from '../../../base/rpc.ts'
 import { KvAuthorizer } from '../../../kv/access/kv-authorizer.ts'
 import type { LimitValues } from '../../../kv/limits.ts'

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { begin, openWeb, type Web } from '../../../../test/support/store-web.ts'
+import { begin, openWeb, type Web } from '../../../../test/support/clients/store-web.ts'
 import { KvError } from '../../../kv/errors.ts'
 import { bumpRevision } from '../../../kv/machine/restore.ts'
 

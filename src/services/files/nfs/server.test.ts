@@ -1,7 +1,12 @@
 import { expect, test } from 'vitest'
-import { createFileSystem, EVERYBODY, NFS_PORT, playExports } from '../../../../test/support/export-scene.ts'
-import { encodeCall, marked, NfsClient } from '../../../../test/support/nfs-client.ts'
-import type { SimulatedCluster } from '../../../../test/support/simulated-cluster.ts'
+import { encodeCall, marked, NfsClient } from '../../../../test/support/clients/nfs-client.ts'
+import {
+  createFileSystem,
+  EVERYBODY,
+  NFS_PORT,
+  playExports,
+} from '../../../../test/support/fixtures/export-fixture.ts'
+import type { SimulatedCluster } from '../../../../test/support/fixtures/simulated-cluster.ts'
 import { silentLogger } from '../../../base/logger.ts'
 import type { FileSystemMachine } from '../state/machine.ts'
 import { BLOCK_BYTES, FileType } from '../state/model.ts'

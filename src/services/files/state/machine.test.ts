@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { MemoryFileSystem } from '../../../../test/support/memory-file-system.ts'
+import { MemoryFileSystem } from '../../../../test/support/fakes/memory-file-system.ts'
 import {
   BLOCK_BYTES,
   FILE_BYTES_MAX,

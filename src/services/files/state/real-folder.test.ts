@@ -6,10 +6,10 @@
  */
 import * as fs from 'node:fs'
 import { expect, test } from 'vitest'
-import { byEffort } from '../../../../test/support/effort.ts'
-import { temporaryFolder } from '../../../../test/support/live-broker.ts'
-import { MemoryFileSystem, succeeded } from '../../../../test/support/memory-file-system.ts'
-import { forEachSeed } from '../../../../test/support/seeds.ts'
+import { MemoryFileSystem, succeeded } from '../../../../test/support/fakes/memory-file-system.ts'
+import { temporaryFolder } from '../../../../test/support/fixtures/live-broker.ts'
+import { byEffort } from '../../../../test/support/harness/effort.ts'
+import { forEachSeed } from '../../../../test/support/harness/seeds.ts'
 import { pick, SeededRandom } from '../../../base/random.ts'
 import { type Answer, BLOCK_BYTES, FileType, type NewAttributes, ROOT, type User } from './model.ts'
 

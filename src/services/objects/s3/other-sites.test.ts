@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { playS3 } from '../../../../test/support/s3-scene.ts'
+import { playS3 } from '../../../../test/support/fixtures/s3-fixture.ts'
 
 const STATEMENT = {
   Effect: 'Allow',

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { PortClient } from '../../../../test/support/port-client.ts'
-import { playS3, S3_PORT } from '../../../../test/support/s3-scene.ts'
+import { PortClient } from '../../../../test/support/clients/port-client.ts'
+import { playS3, S3_PORT } from '../../../../test/support/fixtures/s3-fixture.ts'
 import { bucketMachine } from '../state/machine.ts'
 import { signV2 } from './auth/signing.ts'
 

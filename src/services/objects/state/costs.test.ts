@@ -4,7 +4,7 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { MemoryBucket } from '../../../../test/support/memory-bucket.ts'
+import { MemoryBucket } from '../../../../test/support/fakes/memory-bucket.ts'
 import { readContent } from '../store/blob-reader.ts'
 import { CHUNK_BYTES } from './model.ts'
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { MemoryBucket } from '../../../../test/support/memory-bucket.ts'
+import { MemoryBucket } from '../../../../test/support/fakes/memory-bucket.ts'
 
 test('a full backlog refuses only changes with an event, until events are delivered', async () => {
   const bucket = new MemoryBucket()

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { MemoryBucket } from '../../../../test/support/memory-bucket.ts'
+import { MemoryBucket } from '../../../../test/support/fakes/memory-bucket.ts'
 import { scopesOf } from './lifecycle.ts'
 import { DAY_MS, type LifecycleRule } from './lifecycle-rules.ts'
 import type { Tags } from './model.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { ManualClock } from '../../../../test/support/manual-clock.ts'
-import { MemoryBucket } from '../../../../test/support/memory-bucket.ts'
+import { ManualClock } from '../../../../test/support/fakes/manual-clock.ts'
+import { MemoryBucket } from '../../../../test/support/fakes/memory-bucket.ts'
 import { TurnBudget } from '../../../base/clock.ts'
 import { DAY_MS } from '../state/lifecycle-rules.ts'
 import type { Bucket } from '../state/machine.ts'

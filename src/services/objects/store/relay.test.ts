@@ -1,7 +1,7 @@
 /** @module-tag system */
 import { expect, test } from 'vitest'
-import type { ConsoleScene } from '../../../../test/support/console-scene.ts'
-import { playS3, type SendS3 } from '../../../../test/support/s3-scene.ts'
+import type { ConsoleScene } from '../../../../test/support/fixtures/console-fixture.ts'
+import { playS3, type SendS3 } from '../../../../test/support/fixtures/s3-fixture.ts'
 import { Place, requireOffsets } from '../../../client/offsets.ts'
 import { Reader } from '../../../client/reader.ts'
 import { DeleteTopics } from '../../../protocol/messages/delete-topics.ts'

@@ -2,7 +2,7 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { RegistryScene } from '../../../../test/support/registry-scene.ts'
+import { RegistryScene } from '../../../../test/support/fixtures/registry-fixture.ts'
 import { createAcls } from '../../../client/admin/acls.ts'
 import { Operation, PatternType, Permission, ResourceType } from '../../../security/acl.ts'
 

@@ -1,7 +1,7 @@
 /** Plays random commands on a log in memory, and compacts that log in random ways. */
 import { expect, test } from 'vitest'
-import { casesByEffort } from '../../../../test/support/effort.ts'
-import { forEachSeed } from '../../../../test/support/seeds.ts'
+import { casesByEffort } from '../../../../test/support/harness/effort.ts'
+import { forEachSeed } from '../../../../test/support/harness/seeds.ts'
 import { type Random, SeededRandom } from '../../../base/random.ts'
 import { type Command, decide } from './decisions.ts'
 import { LIMITS, type Limits, RegistryError } from './errors.ts'

@@ -1,9 +1,9 @@
 /** @module-tag system */
 import { expect, test } from 'vitest'
-import { volumeOn } from '../../../../test/support/export-scene.ts'
-import { interceptCalls } from '../../../../test/support/intercept-calls.ts'
-import { loggedLines } from '../../../../test/support/logged-lines.ts'
-import { type NbdScene, outcomeOf, playNbd } from '../../../../test/support/nbd-scene.ts'
+import { loggedLines } from '../../../../test/support/fakes/logged-lines.ts'
+import { volumeOn } from '../../../../test/support/fixtures/export-fixture.ts'
+import { type NbdScene, outcomeOf, playNbd } from '../../../../test/support/fixtures/nbd-fixture.ts'
+import { interceptCalls } from '../../../../test/support/harness/intercept-calls.ts'
 import { PeerMethod } from '../../../cluster/links/peer-methods.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 

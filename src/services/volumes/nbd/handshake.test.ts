@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
-import { AUTHORIZER } from '../../../../test/support/console-users.ts'
-import { createVolume } from '../../../../test/support/export-scene.ts'
-import { be, NbdOption } from '../../../../test/support/nbd-client.ts'
-import { DB_BYTES, outcomeOf, playNbd } from '../../../../test/support/nbd-scene.ts'
+import { be, NbdOption } from '../../../../test/support/clients/nbd-client.ts'
+import { AUTHORIZER } from '../../../../test/support/fixtures/console-users.ts'
+import { createVolume } from '../../../../test/support/fixtures/export-fixture.ts'
+import { DB_BYTES, outcomeOf, playNbd } from '../../../../test/support/fixtures/nbd-fixture.ts'
 import { silentLogger } from '../../../base/logger.ts'
 
 const { EXPORT_NAME, ABORT, LIST, STARTTLS, GO, STRUCTURED_REPLY, LIST_META_CONTEXT, SET_META_CONTEXT } =

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { be, NbdCommand } from '../../../../test/support/nbd-client.ts'
-import { DB_BYTES, outcomeOf, playNbd } from '../../../../test/support/nbd-scene.ts'
+import { be, NbdCommand } from '../../../../test/support/clients/nbd-client.ts'
+import { DB_BYTES, outcomeOf, playNbd } from '../../../../test/support/fixtures/nbd-fixture.ts'
 
 const { READ, WRITE, TRIM, WRITE_ZEROES, BLOCK_STATUS } = NbdCommand
 const bytesOf = (length: number) => Buffer.alloc(length, 'a text of 19 bytes.')

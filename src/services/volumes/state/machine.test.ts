@@ -1,8 +1,8 @@
 /** Compares a volume with byte arrays, and counts the work of its commands. */
 import { expect, test } from 'vitest'
-import { byEffort } from '../../../../test/support/effort.ts'
-import { MemoryBlobLog } from '../../../../test/support/memory-blob-log.ts'
-import { forEachSeed } from '../../../../test/support/seeds.ts'
+import { MemoryBlobLog } from '../../../../test/support/fakes/memory-blob-log.ts'
+import { byEffort } from '../../../../test/support/harness/effort.ts'
+import { forEachSeed } from '../../../../test/support/harness/seeds.ts'
 import { ipPrefixOf } from '../../../base/ip-address.ts'
 import { type Random, SeededRandom } from '../../../base/random.ts'
 import { WRITE_BYTES_MAX } from './blocks.ts'

@@ -1,6 +1,6 @@
 import { describe, expect, test, vi } from 'vitest'
-import { countWalkedItems } from '../../../../test/support/dense-batches.ts'
-import { ManualClock } from '../../../../test/support/manual-clock.ts'
+import { ManualClock } from '../../../../test/support/fakes/manual-clock.ts'
+import { countWalkedItems } from '../../../../test/support/fixtures/dense-batches.ts'
 import type { CompressionName } from '../../../protocol/compression.ts'
 import { Inflater } from '../../../protocol/inflater.ts'
 import { type BatchOptions, buildBatch, readRecords } from '../../../protocol/record.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { FOLDER, ROOT, segmentFiles } from '../../../../test/support/one-log.ts'
+import { FOLDER, ROOT, segmentFiles } from '../../../../test/support/fixtures/one-log.ts'
 import { type Change, MemoryDisk } from '../../../base/memory/memory-disk.ts'
 import { buildBatch } from '../../../protocol/record.ts'
 import { commitSwap, finishSwap, recoverSwaps } from './cleaner-swap.ts'

@@ -7,7 +7,7 @@ import {
   readAll,
   rollWith,
   segmentFiles,
-} from '../../../../test/support/one-log.ts'
+} from '../../../../test/support/fixtures/one-log.ts'
 import { HyperLogLog } from '../../../base/collections/hyper-log-log.ts'
 import type { Disk } from '../../../base/disk.ts'
 import { readWhole, replaceFile } from '../../../base/disk.ts'

@@ -3,9 +3,9 @@
  * of a simple model. The model keeps the whole log, and reads it from the beginning for each comparison.
  */
 import { expect, test } from 'vitest'
-import { byEffort } from '../../../../test/support/effort.ts'
-import { batchHeader, markerBatch } from '../../../../test/support/producer-batches.ts'
-import { forEachSeed } from '../../../../test/support/seeds.ts'
+import { batchHeader, markerBatch } from '../../../../test/support/fixtures/producer-batches.ts'
+import { byEffort } from '../../../../test/support/harness/effort.ts'
+import { forEachSeed } from '../../../../test/support/harness/seeds.ts'
 import { SeededRandom } from '../../../base/random.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import { ProducerLimit } from './producer-limit.ts'

@@ -1,5 +1,9 @@
 import { describe, expect, test } from 'vitest'
-import { type BatchFields, batchHeader, markerBatch } from '../../../../test/support/producer-batches.ts'
+import {
+  type BatchFields,
+  batchHeader,
+  markerBatch,
+} from '../../../../test/support/fixtures/producer-batches.ts'
 import { KafkaError } from '../../../protocol/errors.ts'
 import { lastOffsetOf } from '../../../protocol/record-batch.ts'
 import { ProducerLimit } from './producer-limit.ts'

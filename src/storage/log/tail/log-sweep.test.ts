@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest'
-import { openOneLog } from '../../../../test/support/one-log.ts'
+import { openOneLog } from '../../../../test/support/fixtures/one-log.ts'
 import { buildBatch } from '../../../protocol/record.ts'
 import { DEFAULT_LOG_SETTINGS } from '../log-settings.ts'
 import { TailCache } from '../tail-cache.ts'

@@ -7,7 +7,7 @@ import {
   removeRange,
   tableLines,
   writeTables,
-} from '../../../../test/support/written-tables.ts'
+} from '../../../../test/support/fixtures/written-tables.ts'
 import { CorruptionError, readWhole } from '../../../base/disk.ts'
 import { SeededRandom } from '../../../base/random.ts'
 import type { Operation } from '../../engine.ts'

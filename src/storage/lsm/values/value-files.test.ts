@@ -2,9 +2,9 @@
  * @module-tag system
  */
 import { expect, test } from 'vitest'
-import { CASE_STEP } from '../../../../test/support/effort.ts'
-import { ManualClock } from '../../../../test/support/manual-clock.ts'
-import { seed } from '../../../../test/support/seeds.ts'
+import { ManualClock } from '../../../../test/support/fakes/manual-clock.ts'
+import { CASE_STEP } from '../../../../test/support/harness/effort.ts'
+import { seed } from '../../../../test/support/harness/seeds.ts'
 import { CorruptionError, readWhole } from '../../../base/disk.ts'
 import { MemoryDisk } from '../../../base/memory/memory-disk.ts'
 import { SeededRandom } from '../../../base/random.ts'

@@ -9,7 +9,7 @@ import {
   SECRET,
   signedHeaders,
   TIMESTAMP,
-} from '../../../../../test/support/s3-examples.ts'
+} from '../../../../../test/support/fixtures/s3-examples.ts'
 import { fingerprint } from '../../../../security/hashes.ts'
 import { authenticate } from './authenticate.ts'
 import { signV4, stringToSignOf } from './signing.ts'

@@ -1,8 +1,8 @@
 import { createHmac } from 'node:crypto'
 import { expect, test } from 'vitest'
-import type { ConsoleScene } from '../../../../../test/support/console-scene.ts'
-import { aclOf, type Grant } from '../../../../../test/support/console-users.ts'
-import { playS3, type SendS3 } from '../../../../../test/support/s3-scene.ts'
+import type { ConsoleScene } from '../../../../../test/support/fixtures/console-fixture.ts'
+import { aclOf, type Grant } from '../../../../../test/support/fixtures/console-users.ts'
+import { playS3, type SendS3 } from '../../../../../test/support/fixtures/s3-fixture.ts'
 import { createAccessKey } from '../../../../client/admin/access-keys.ts'
 import { deleteAcls } from '../../../../client/admin/acls.ts'
 

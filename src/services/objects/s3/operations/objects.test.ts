@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto'
 import { crc32 } from 'node:zlib'
 import { expect, test } from 'vitest'
-import { playS3, type S3Options, type SendS3 } from '../../../../../test/support/s3-scene.ts'
+import { playS3, type S3Options, type SendS3 } from '../../../../../test/support/fixtures/s3-fixture.ts'
 import { CHUNK_BYTES } from '../../state/model.ts'
 
 const md5Of = (bytes: string | Buffer) => createHash('md5').update(bytes).digest('hex')

@@ -9,8 +9,8 @@ import {
   SCOPE,
   SECRET,
   TIMESTAMP,
-} from '../../../../../test/support/s3-examples.ts'
-import { playS3 } from '../../../../../test/support/s3-scene.ts'
+} from '../../../../../test/support/fixtures/s3-examples.ts'
+import { playS3 } from '../../../../../test/support/fixtures/s3-fixture.ts'
 import { authenticateForm, checkPolicy } from '../auth/form-policy.ts'
 import { signV2, signV4 } from '../auth/signing.ts'
 import { withForm } from '../payload/form.ts'

@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest'
-import { ManualClock } from '../../../../../test/support/manual-clock.ts'
-import { MemoryBucket } from '../../../../../test/support/memory-bucket.ts'
+import { ManualClock } from '../../../../../test/support/fakes/manual-clock.ts'
+import { MemoryBucket } from '../../../../../test/support/fakes/memory-bucket.ts'
 import { TurnBudget } from '../../../../base/clock.ts'
 import type { WritePart } from '../../../../base/http/http.ts'
 import { OwnerQuota } from '../../../../base/owner-quota.ts'

@@ -6,7 +6,7 @@ import {
   outcomeOf,
   partsOf,
   signedHeaders,
-} from '../../../../../test/support/s3-examples.ts'
+} from '../../../../../test/support/fixtures/s3-examples.ts'
 import type { TurnBudget } from '../../../../base/clock.ts'
 import { fingerprint } from '../../../../security/hashes.ts'
 import type { ChecksumAlgorithm } from '../../state/model.ts'

@@ -1,0 +1,116 @@
+/**
+ * Creates every kind of state, and restores it from a backup and from the bucket with the commands of the
+ * guides. The tables in the reference have the expected results, so a kind without a row fails.
+ *
+ * @module-tag system
+ */
+import { globSync, readFileSync } from 'node:fs'
+import { cp, rm } from 'node:fs/promises'
+import { expect, onTestFinished, test } from 'vitest'
+import { STATE_KINDS } from '../../src/embedded/reset/kinds.ts'
+import { createCluster } from '../../src/index.ts'
+import { createKinds, findKinds } from '../support/checkers/state-probes.ts'
+import { runCommand } from '../support/clients/command-line.ts'
+import { temporaryFolder } from '../support/fixtures/live-broker.ts'
+import { enter, LOGIN, openBroker, optionsOf } from '../support/fixtures/state-fixture.ts'
+
+/** Reads the table of a page of the reference. */
+function tableOf(name: string) {
+  const page = readFileSync(new URL(`../../docs/reference/${name}.md`, import.meta.url), 'utf8')
+  const rows = [...page.matchAll(/^\| ([^|]+) \| ((?:kept|lost)[^|]*) \|(.*)\|$/gm)]
+  return { rows, documented: Object.fromEntries(rows.map(([, name, outcome]) => [name, outcome])) }
+}
+
+const { documented } = tableOf('backup')
+
+/** A transaction is aborted, and a subscription is loaded, a moment after the start. */
+const PATIENTLY = { timeout: 60_000 }
+
+async function loggerhead(line: string, brokers = ''): Promise<void> {
+  const env = {
+    LOGGERHEAD_BROKERS: brokers,
+    LOGGERHEAD_USER: LOGIN.user,
+    LOGGERHEAD_PASSWORD: LOGIN.password,
+  }
+  const { code, notes } = await runCommand(line.split(' '), { env })
+  expect(code, `${line}: ${notes.join('\n')}`).toBe(0)
+}
+
+test.for(['backup', 'tiered-storage'])(
+  '%s.md has a row for each kind of state, with a reason for each loss',
+  page => {
+    const { rows, documented } = tableOf(page)
+    expect(Object.keys(documented)).toEqual(STATE_KINDS.map(({ name }) => name))
+    expect(rows.filter(([, , outcome, reason]) => outcome !== 'kept' && !reason!.trim())).toEqual([])
+  },
+)
+
+test('a restored broker has each kind that the reference promises', async () => {
+  const folder = await temporaryFolder()
+  const original = await openBroker({ folder, hasSample: true })
+  await createKinds(original)
+  await loggerhead(`backup ${folder}/monday --data ${folder}/data`)
+  await original.broker.close()
+
+  await rm(`${folder}/data`, { recursive: true })
+  await cp(`${folder}/monday`, `${folder}/data`, { recursive: true })
+  const restored = await openBroker({ folder, hasSample: true, notes: original.notes })
+  await loggerhead('remote adopt --yes', restored.broker.address)
+  await expect.poll(() => findKinds(restored), PATIENTLY).toEqual(documented)
+})
+
+test('a broker that is restored from its bucket alone has each kind that the reference promises', async () => {
+  const folder = await temporaryFolder()
+  const config = { 'loggerhead.remote.copy.secrets': true, 'loggerhead.remote.snapshot.interval.ms': 500 }
+  const original = await openBroker({ folder, hasSample: true, config })
+  await createKinds(original)
+  // The topics are nearly the last part of a snapshot, so only the second one is surely complete.
+  for (const topic of ['first-sign', 'second-sign']) {
+    await original.broker.createTopic(topic)
+    const snapshots = () => globSync(`${folder}/archive/clusters/*/*`).map(file => readFileSync(file, 'utf8'))
+    await expect.poll(() => snapshots().join(), PATIENTLY).toContain(topic)
+  }
+  await original.broker.close()
+
+  await rm(`${folder}/data`, { recursive: true })
+  const restored = await openBroker({ folder, hasSample: true, notes: original.notes })
+  await loggerhead(`remote restore file://${folder}/archive`, restored.broker.address)
+  // The probes of lost kinds would wait for buckets and volumes that do not exist.
+  const promised = Object.fromEntries(
+    Object.entries(tableOf('tiered-storage').documented).filter(([, outcome]) => outcome !== 'lost'),
+  )
+  await expect.poll(() => findKinds(restored, name => name in promised), PATIENTLY).toEqual(promised)
+  // Its user has a new id in this cluster.
+  expect((await restored.broker.subscription('billing'))!.state).not.toBe('paused')
+})
+
+test('three brokers that are restored from one have the same kinds, also when this one is gone', async () => {
+  const folder = await temporaryFolder()
+  const first = await createCluster(optionsOf({ folder }))
+  onTestFinished(() => first.close())
+  const original = await enter(first.node(2))
+  await createKinds(original)
+  await loggerhead(`backup ${folder}/monday --data ${folder}/data/3`)
+  await first.close()
+
+  await rm(`${folder}/data`, { recursive: true })
+  await cp(`${folder}/monday`, `${folder}/data/3`, { recursive: true })
+  await loggerhead(`cluster recover --data ${folder}/data/3 --yes`)
+  const cluster = await createCluster(optionsOf({ folder, notes: original.notes }))
+  onTestFinished(() => cluster.close())
+  for (const line of ['cluster recover --yes', 'cluster balance --replicas 3 --yes', 'remote adopt --yes'])
+    await loggerhead(line, cluster.brokers.join())
+  await cluster.stop(3)
+  const restored = await enter(cluster.node(2), original.notes)
+  // A cluster in this process cannot load the sample service.
+  const { 'topics and memory of services': _, ...expected } = documented
+  await expect.poll(() => findKinds(restored), PATIENTLY).toEqual(expected)
+})
+
+test('the backup of a broker says that other brokers have further partitions', async () => {
+  const folder = await temporaryFolder()
+  const options = { nodes: 2, dataDir: folder, dev: true, config: { 'default.replication.factor': 1 } }
+  await using _cluster = await createCluster({ ...options, topics: [{ name: 'orders', partitions: 4 }] })
+  const { notes } = await runCommand(['backup', `${folder}/monday`, '--data', `${folder}/1`])
+  expect(notes).toEqual([expect.stringContaining('lacks 2 partitions of other brokers')])
+})

@@ -1,0 +1,64 @@
+/** A replica of the key-value store in memory, whose commands are committed at once. */
+import { silentLogger } from '../../../src/base/logger.ts'
+import { SeededRandom } from '../../../src/base/random.ts'
+import { KvError } from '../../../src/kv/errors.ts'
+import type { LimitValues } from '../../../src/kv/limits.ts'
+import { Regions } from '../../../src/kv/regions/regions.ts'
+import { Region, type RegionOptions } from '../../../src/kv/replica/region.ts'
+import { KvStore } from '../../../src/kv/server/kv-store.ts'
+import { StoreSpace } from '../../../src/kv/server/store-space.ts'
+import { openMemoryEngine } from '../../../src/storage/engine/memory-engine.ts'
+import { ManualClock } from './manual-clock.ts'
+import { MemoryRegionLog } from './memory-region-log.ts'
+import { storeLimits } from './store-limits.ts'
+
+export async function openMemoryRegion(
+  options: Partial<RegionOptions> = {},
+): Promise<{ readonly region: Region; readonly clock: ManualClock }> {
+  const clock = new ManualClock()
+  const region = await Region.open({
+    log: new MemoryRegionLog(),
+    engine: openMemoryEngine(),
+    clock,
+    random: new SeededRandom(1),
+    logger: silentLogger,
+    timeoutMs: 1_000,
+    logBytesMin: 1 << 20,
+    ...options,
+  })
+  return { region, clock }
+}
+
+/** Returns a store that limits the size and the operations of a transaction, and what else is given. */
+export function storeOf(
+  region: Region,
+  clock: ManualClock,
+  values: Partial<LimitValues> = {},
+  regions = neverSplit(region, clock),
+): KvStore {
+  const limits = storeLimits({ requestBytes: 1_572_864, operations: 128, ...values })
+  const disk = { isDiskFull: () => false, onDiskFull: () => {} }
+  return new KvStore({
+    region,
+    regions,
+    limits,
+    clock,
+    space: new StoreSpace({ region, limits, clock, memberId: 1n, ...disk }),
+  })
+}
+
+/** Returns the parts for regions of a store that has none. `memory-regions` has a store that is split. */
+function neverSplit(region: Region, clock: ManualClock): Regions {
+  const refuse = () => Promise.reject(new KvError('NO_LEADER'))
+  const place = { leaderOf: () => 1, replicasOf: () => [1] }
+  return new Regions({
+    root: region,
+    rootLog: new MemoryRegionLog(),
+    rootHasRoom: () => true,
+    network: { nodeId: 1, call: refuse, create: refuse, move: refuse, isAlive: () => true, ...place },
+    clock,
+    random: new SeededRandom(1),
+    logger: silentLogger,
+    isAutomatic: false,
+  })
+}

@@ -1,0 +1,24 @@
+/** The users of a broker, for tests without one. */
+import type { Clock } from '../../../src/base/clock.ts'
+import { SeededRandom } from '../../../src/base/random.ts'
+import { Users } from '../../../src/broker/authentication/users.ts'
+import type { Metadata } from '../../../src/cluster/metadata/metadata.ts'
+import type { Config } from '../../../src/settings/load.ts'
+import { ManualClock } from './manual-clock.ts'
+
+export function usersOf(config: Config, { credentials }: Metadata, clock: Clock = new ManualClock()): Users {
+  return new Users({
+    config,
+    settings: config,
+    credentials,
+    clusterId: 'test',
+    clock,
+    random: new SeededRandom(1),
+  })
+}
+
+/** Returns an OAuth token for a broker with `loggerhead.oauthbearer.unsigned`. */
+export function unsignedJwt(user: string, expiresAtSeconds = 2 ** 32): string {
+  const parts = [{ alg: 'none' }, { sub: user, iat: 1, exp: expiresAtSeconds }]
+  return parts.map(part => `${Buffer.from(JSON.stringify(part)).toString('base64url')}.`).join('')
+}
